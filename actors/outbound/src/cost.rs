@@ -97,3 +97,10 @@ pub struct Account {
     /// The most that may be spent.
     pub limit: Amount,
 }
+
+impl Account {
+    /// The budget's name, which has no space.
+    pub(crate) fn budget(&self) -> &str {
+        self.name.split(' ').next().unwrap_or_default()
+    }
+}

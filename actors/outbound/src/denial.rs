@@ -18,12 +18,14 @@ pub enum Denial {
     NotJson,
     #[error("{problem}: to allow it, list \"{kind}\" in the destination's `uninspected`")]
     Opaque { problem: &'static str, kind: &'static str },
-    #[error(
-        "the budget `{budget}` counts tokens or money, and the payload has no `model` with readable limits: {remedy}"
-    )]
+    #[error("the budget `{budget}` counts tokens or money, and the request does not show what it can use: {remedy}")]
     UnboundedCost { budget: String, remedy: &'static str },
     #[error("the model `{model}` has no price: add one to [destinations.{destination}.prices]")]
     NoPrice { model: String, destination: String },
+    #[error(
+        "stored input or a document can fill the model's context window, and the budget `{budget}` is too small for the assumed {tokens} tokens: set `context` in the model's prices"
+    )]
+    UnknownContext { budget: String, tokens: u64 },
     #[error("an upload of text can have {limit} parts: send larger ones")]
     TooManyParts { limit: usize },
     #[error("this part and an earlier one together contain a secret or an address: {UPLOAD_REMEDY}")]

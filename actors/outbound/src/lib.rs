@@ -22,6 +22,7 @@ pub mod boundary;
 pub mod chunks;
 mod content;
 pub mod cost;
+pub mod coverage;
 mod cursor;
 mod denial;
 mod edit;

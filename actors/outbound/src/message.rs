@@ -1,10 +1,11 @@
 //! The protocol between senders, boundaries, the purse and carriers.
 
 use super::cost::{Account, Amount, Usage};
+use super::coverage::Coverage;
 use super::evidence::{Declaration, Details, Job};
 use component::{Question, To, request};
-use contract::Blob;
 use contract::plan::Directory;
+use contract::{Blob, Wall};
 use serde::{Deserialize, Serialize};
 
 /// Asks a boundary to let a payload out; [`prepare`](super::request::prepare) makes one.
@@ -34,13 +35,14 @@ pub struct Transmit {
 }
 request!(Transmit => Outcome = "outbound.transmit/2");
 
-/// A [`Release`] with details for the evidence. Its carrier is asked to [`Carry`] the payload.
+/// A [`Release`] with details for the evidence and the purse. Its carrier is asked to [`Carry`] the payload.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Declare {
     pub(super) release: Release,
     pub(super) details: Details,
+    pub(super) coverage: Coverage,
 }
-request!(Declare => Outcome = "outbound.release/3");
+request!(Declare => Outcome = "outbound.release/4");
 
 /// A [`Transmit`] whose reply also states the charge.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -123,7 +125,7 @@ impl std::fmt::Display for Refusal {
     }
 }
 
-/// Reserves the most that a transmission can cost.
+/// Reserves the most that a transmission can cost. Unless it is part of a [`Claim`], only its accounts count it.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Reserve {
     /// The transmission.
@@ -138,7 +140,7 @@ pub struct Reserve {
 request!(Reserve => Grant = "outbound.reserve/2");
 
 /// A [`Reserve`] that gets no reply while only open reservations are in its way. It keeps its place in the purse's queue
-/// as long as it is repeated.
+/// as long as it is repeated. Boundaries up to 0.1.2 send it.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ReserveInTurn(pub(crate) Reserve);
 request!(ReserveInTurn => Grant = "outbound.reserve/3");
@@ -146,6 +148,29 @@ request!(ReserveInTurn => Grant = "outbound.reserve/3");
 impl From<Reserve> for ReserveInTurn {
     fn from(reserve: Reserve) -> ReserveInTurn {
         ReserveInTurn(reserve)
+    }
+}
+
+/// A [`Reserve`] that every budget counts which covers it, now or after a change of the policy.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Claim {
+    pub(crate) reserve: Reserve,
+    pub(crate) coverage: Coverage,
+    /// Whether it waits in the purse's queue, like a [`ReserveInTurn`].
+    pub(crate) waits: bool,
+}
+request!(Claim => Grant = "outbound.reserve/4");
+
+impl Claim {
+    /// A claim that is answered at once.
+    pub fn new(reserve: Reserve, coverage: Coverage) -> Claim {
+        Claim { reserve, coverage, waits: false }
+    }
+
+    /// The same claim, which gets no reply while only open calls are in its way.
+    #[must_use]
+    pub fn in_turn(self) -> Claim {
+        Claim { waits: true, ..self }
     }
 }
 
@@ -206,6 +231,21 @@ request!(Cancel => bool = "outbound.cancel/1");
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Balances;
 request!(Balances => Vec<(Account, Amount)> = "outbound.balances/1");
+
+/// Asks the purse how many transmissions it has settled. Each has evidence, so the ledger must have as many.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Count;
+request!(Count => Option<Tally> = "outbound.count/1");
+
+/// The reply to [`Count`]. It leaves out the transmissions of boundaries up to 0.1.2.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[non_exhaustive]
+pub struct Tally {
+    /// The time of the earliest one.
+    pub since: Wall,
+    /// Their number.
+    pub transmissions: u64,
+}
 
 /// Asks a boundary how many pieces of evidence it has not yet handed to custody.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]

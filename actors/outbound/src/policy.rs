@@ -3,6 +3,7 @@
 //! A destination that the file does not name gets nothing.
 
 use super::cost::{Account, Amount, MONEY_UNIT, Price};
+use super::coverage::{Coverage, Origin, Period, Rule, Scope, account_name, name_hash};
 use super::opaque::Opaque;
 use super::paths;
 use super::tariff::Tariff;
@@ -16,6 +17,8 @@ use toml::Spanned;
 pub const NAME_BYTES: usize = 100;
 /// The most budgets that one transmission may be charged to.
 const ACCOUNTS_MAX: usize = 8;
+/// The most names in the lists of one budget, so that a reservation fits into a message.
+const BUDGET_NAMES_MAX: usize = 5_000;
 
 /// A policy.
 #[derive(Clone, Debug, PartialEq, Deserialize)]
@@ -83,7 +86,7 @@ pub enum Trust {
 pub struct Sender {
     /// The hash of its key.
     pub key_sha256: Sha256,
-    /// Its purpose, unless a request names one.
+    /// The only purpose that it may send for. Without one, its requests name theirs.
     pub purpose: Option<Name>,
 }
 
@@ -97,13 +100,6 @@ struct Budget {
     destinations: Only,
     purposes: Only,
     senders: Only,
-}
-
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Deserialize)]
-#[serde(rename_all = "lowercase")]
-enum Period {
-    Day,
-    Month,
 }
 
 /// The names that something applies to; all if there is no list.
@@ -261,6 +257,10 @@ impl Policy {
                 let message = format!("the budget `{name}` limits nothing: set `bytes`, `tokens` or `money`");
                 return Err(error(spanned.span().start, message));
             }
+            if budget.lists().into_iter().flat_map(listed).count() > BUDGET_NAMES_MAX {
+                let message = format!("the budget `{name}` lists more than {BUDGET_NAMES_MAX} names: split it");
+                return Err(error(spanned.span().start, message));
+            }
             // A misspelt destination would silently have no budget.
             if let Some(unknown) =
                 budget.destinations.iter().flatten().find(|it| !policy.destinations.contains_key(it.get_ref()))
@@ -277,7 +277,7 @@ impl Policy {
 
     /// Checks that each name in a budget can occur in a request that is charged to it.
     fn check_reach<'p>(&'p self, budget: &'p Budget) -> Result<(), Inapplicable<'p>> {
-        if [&budget.destinations, &budget.senders, &budget.purposes].into_iter().any(is_empty) {
+        if budget.lists().into_iter().any(is_empty) {
             return Err(Inapplicable::EmptyList);
         }
         for Name(name) in listed(&budget.senders).filter(|_| !self.senders.is_empty()) {
@@ -320,10 +320,20 @@ impl Policy {
         if !has(&rules.senders, sender) {
             return Err(format!("the sender `{sender}` may send nothing to {destination}"));
         }
+        // Otherwise a sender could choose its budget.
+        if let Some(Name(own)) = self.purpose_of(sender).filter(|own| own.0 != purpose) {
+            let remedy = format!("omit x-outbound-purpose, or remove `purpose` from [senders.{sender}]");
+            return Err(format!("the sender `{sender}` may send only for the purpose `{own}`: {remedy}"));
+        }
         if !has(&rules.purposes, purpose) {
             return Err(format!("nothing may be sent to {destination} for the purpose `{purpose}`"));
         }
         Ok(rules)
+    }
+
+    /// The purpose to which the policy binds a sender.
+    pub fn purpose_of(&self, sender: &str) -> Option<&Name> {
+        self.senders.get(sender)?.purpose.as_ref()
     }
 
     fn unknown(&self, destination: &str) -> String {
@@ -337,25 +347,37 @@ impl Policy {
     /// If there are too many.
     pub fn accounts(&self, destination: &str, sender: &str, purpose: &str, at: Wall) -> Result<Vec<Account>, String> {
         let mut accounts = Vec::new();
-        for (Name(name), budget) in self.budgets.iter().map(|(name, budget)| (name, budget.get_ref())) {
-            if has(&budget.destinations, destination) && has(&budget.senders, sender) && has(&budget.purposes, purpose)
-            {
-                let name = match budget.per {
-                    Some(Period::Day) => format!("{name} {:.10}", component::date::iso(at)),
-                    Some(Period::Month) => format!("{name} {:.7}", component::date::iso(at)),
-                    None => name.clone(),
-                };
-                accounts.push(Account { name, limit: budget.limit() });
-            }
+        for (Name(name), budget) in self.budgets_for([destination, sender, purpose]) {
+            accounts.push(Account { name: account_name(name, budget.per, at), limit: budget.limit() });
         }
         if accounts.len() > ACCOUNTS_MAX {
             return Err(format!("more than {ACCOUNTS_MAX} budgets apply to this request: narrow some of them"));
         }
         Ok(accounts)
     }
+
+    /// Describes the budgets of [`Policy::accounts`] for the purse.
+    pub(super) fn coverage(&self, destination: &str, sender: &str, purpose: &str, at: Wall) -> Coverage {
+        let rules = self.budgets_for([destination, sender, purpose]).map(|(_, budget)| budget.rule()).collect();
+        Coverage { at, origin: Origin::new(destination, sender, purpose), rules, headroom: Amount::default() }
+    }
+
+    fn budgets_for<'p>(&'p self, names: [&'p str; 3]) -> impl Iterator<Item = (&'p Name, &'p Budget)> {
+        let budgets = self.budgets.iter().map(|(name, budget)| (name, budget.get_ref()));
+        budgets.filter(move |(_, budget)| budget.lists().into_iter().zip(names).all(|(only, name)| has(only, name)))
+    }
 }
 
 impl Budget {
+    fn lists(&self) -> [&Only; 3] {
+        [&self.destinations, &self.senders, &self.purposes]
+    }
+
+    fn rule(&self) -> Rule {
+        let hashes = |only: &Only| only.is_some().then(|| listed(only).map(|name| name_hash(&name.0)).collect());
+        Rule { period: self.per, scope: Scope(self.lists().map(hashes)) }
+    }
+
     fn limit(&self) -> Amount {
         let [bytes, tokens, money] =
             [self.bytes, self.tokens, self.money.map(|it| it.0)].map(|it| it.unwrap_or(u64::MAX));

@@ -6,11 +6,16 @@
 //! Every entry of the log replaces one value. So the log is compacted by appending all values again and cutting off
 //! what came before, and a crash in between does no harm. Replies wait until all changes before them are durable.
 
+mod calendar;
 mod queue;
+mod spending;
 
 use super::cost::{Account, Amount};
+use super::coverage::Coverage;
 use super::evidence::Job;
-use super::message::{Balances, Cancel, Grant, Refusal, Reserve, ReserveInTurn, Settle, SettleJobs, Settlement};
+use super::message::{
+    Balances, Cancel, Claim, Count, Grant, Refusal, Reserve, ReserveInTurn, Settle, SettleJobs, Settlement, Tally,
+};
 use super::{WRITE_RETRY_DELAY, batch_max};
 use component::{Call, Ctx, Request, Service};
 use contract::mark::Meaning;
@@ -18,7 +23,8 @@ use contract::{Duration, Halt, mark};
 use log::{Failure, Log};
 use queue::Queue;
 use serde::{Deserialize, Serialize};
-use std::collections::{BTreeMap, VecDeque};
+use spending::{Booking, Change, Spending};
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::sync::Arc;
 
 component::config! {
@@ -41,8 +47,12 @@ component::hears! {
         Balances(Request<Balances>),
         /// After spending, if jobs are involved.
         SettleJobs(Request<SettleJobs>),
-        /// A boundary waits for room in a budget.
+        /// A boundary of 0.1.2 waits for room in a budget.
         ReserveInTurn(Request<ReserveInTurn>),
+        /// A boundary wants to release a declared transmission.
+        Claim(Request<Claim>),
+        /// From reports.
+        Count(Request<Count>),
     }
 }
 
@@ -60,12 +70,16 @@ enum State {
 enum Entry {
     /// The state of a transmission.
     State(u64, State),
-    /// The amount that is spent or reserved in an account.
+    /// The amount that is spent or reserved in an account by transmissions without a booking.
     Balance(Account, Amount),
     /// The transmissions of a session up to this one are forgotten, unless they have a state.
     Forgotten(u64),
     /// The state of a job, by its key.
     Job(u64, JobState),
+    /// Where a transmission is booked. 0.1.2 has neither this entry nor the following ones.
+    Booking(u64, Booking),
+    Spending(Change),
+    Tally(Tally),
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -77,11 +91,18 @@ struct JobState {
     reported: Option<Amount>,
 }
 
+/// A request for a reservation, by its version.
+#[derive(Clone, Copy, Debug)]
+enum Asker {
+    Reserve(Call<Reserve>),
+    ReserveInTurn(Call<ReserveInTurn>),
+    Claim(Call<Claim>),
+}
+
 /// A reply that waits for the disk.
 #[derive(Clone, Debug)]
 enum Held {
-    Reserve(Call<Reserve>, Grant),
-    ReserveInTurn(Call<ReserveInTurn>, Grant),
+    Grant(Asker, Grant),
     Settle(Call<Settle>),
     SettleJobs(Call<SettleJobs>),
     Cancel(Call<Cancel>, bool),
@@ -97,7 +118,10 @@ pub struct Purse {
     ended: VecDeque<u64>,
     /// The highest transmission that is forgotten, by session.
     forgotten: BTreeMap<u64, u64>,
-    balances: BTreeMap<String, (Account, Amount)>,
+    spending: Spending,
+    /// By transmission. Compaction drops those whose charge is final.
+    bookings: BTreeMap<u64, Booking>,
+    tally: Option<Tally>,
     jobs: BTreeMap<u64, JobState>,
     /// The keys of the jobs without reported usage, by their numbers. Jobs that are already charged must not displace them.
     running_jobs: BTreeMap<u64, u64>,
@@ -126,7 +150,9 @@ impl Service for Purse {
             states: BTreeMap::new(),
             ended: VecDeque::new(),
             forgotten: BTreeMap::new(),
-            balances: BTreeMap::new(),
+            spending: Spending::default(),
+            bookings: BTreeMap::new(),
+            tally: None,
             jobs: BTreeMap::new(),
             running_jobs: BTreeMap::new(),
             reported_jobs: BTreeMap::new(),
@@ -150,12 +176,13 @@ impl Service for Purse {
         }
         let held = match heard {
             Heard::Reserve(Request { call, question }) => {
-                Some(Held::Reserve(call, self.reserve_behind_queue(question, ctx)))
+                Some(Held::Grant(Asker::Reserve(call), self.reserve_behind_queue(question, None, ctx)))
             }
-            Heard::ReserveInTurn(request) => {
-                self.queue.join(request, ctx.now());
+            Heard::ReserveInTurn(Request { call, question: ReserveInTurn(reserve) }) => {
+                self.queue.join(Asker::ReserveInTurn(call), reserve, None, ctx.now());
                 None
             }
+            Heard::Claim(Request { call, question }) => self.on_claim(Asker::Claim(call), question, ctx),
             Heard::Cancel(Request { call, question }) => Some(Held::Cancel(call, self.cancel(question))),
             Heard::Settle(Request { call, question: Settle(costs) }) => {
                 for (transmission, cost) in costs {
@@ -170,9 +197,11 @@ impl Service for Purse {
                 Some(Held::SettleJobs(call))
             }
             Heard::Balances(Request { call, .. }) => {
-                // Periods sort by date, so the latest one of each budget remains.
-                let by_budget = self.balances.iter().map(|(name, balance)| (name.split(' ').next(), balance));
-                call.reply(by_budget.collect::<BTreeMap<_, _>>().into_values().cloned().collect(), ctx);
+                call.reply(self.spending.accounts(), ctx);
+                return Ok(());
+            }
+            Heard::Count(Request { call, .. }) => {
+                call.reply(self.tally, ctx);
                 return Ok(());
             }
         };
@@ -202,14 +231,26 @@ impl Purse {
         self.states.get(&transmission).or(is_forgotten.then_some(&State::Spent))
     }
 
-    fn spent(&self, account: &Account) -> Amount {
-        self.balances.get(&account.name).map_or_else(Amount::default, |(_, spent)| *spent)
+    fn on_claim(&mut self, asker: Asker, claim: Claim, ctx: &mut Ctx<'_, Self>) -> Option<Held> {
+        let Claim { reserve, coverage, waits } = claim;
+        // A claim that has waited may be older than the date and the policy that others have shown since.
+        if self.state(reserve.transmission).is_none() && !(waits && self.spending.knows(&reserve.accounts)) {
+            for change in self.spending.news(&reserve.accounts, &coverage) {
+                self.change(Entry::Spending(change));
+            }
+        }
+        self.spending.cache_totals(&reserve.accounts);
+        if waits {
+            self.queue.join(asker, reserve, Some(coverage), ctx.now());
+            return None;
+        }
+        Some(Held::Grant(asker, self.reserve_behind_queue(reserve, Some(&coverage), ctx)))
     }
 
     /// What an account would have left after a `refund`.
     fn left(&self, account: &Account, refund: Amount) -> Amount {
         let limit = account.limit;
-        let spent = self.spent(account) - refund;
+        let spent = self.spending.spent(account) - refund;
         let left = |limit: u64, spent| if limit == u64::MAX { limit } else { limit.saturating_sub(spent) };
         Amount {
             bytes: left(limit.bytes, spent.bytes),
@@ -218,7 +259,7 @@ impl Purse {
         }
     }
 
-    fn reserve(&mut self, reserve: Reserve) -> Grant {
+    fn reserve(&mut self, reserve: Reserve, coverage: Option<&Coverage>) -> Grant {
         match self.state(reserve.transmission) {
             Some(State::Reserved(known)) if *known == reserve => {}
             Some(State::Reserved(_) | State::Spent) => return Grant::Taken,
@@ -229,13 +270,20 @@ impl Purse {
                 if let Some(account) = reserve.accounts.iter().find(is_short) {
                     return Grant::Refused(Refusal::Budget(account.name.clone()));
                 }
-                for account in &reserve.accounts {
-                    self.change(Entry::Balance(account.clone(), self.spent(account) + reserve.amount));
+                if let Some(coverage) = coverage {
+                    let booking = self.spending.booking(&reserve.accounts, coverage);
+                    self.change(Entry::Spending(self.spending.rebook(&booking, Amount::default(), reserve.amount)));
+                    self.change(Entry::Booking(reserve.transmission, booking));
+                    self.queue.hold_headroom(reserve.transmission, coverage.headroom);
+                } else {
+                    for account in &reserve.accounts {
+                        self.change(Entry::Balance(account.clone(), self.spending.balance(account) + reserve.amount));
+                    }
                 }
                 self.change(Entry::State(reserve.transmission, State::Reserved(reserve.clone())));
             }
         }
-        let left = reserve.accounts.into_iter().map(|account| account.limit - self.spent(&account));
+        let left = reserve.accounts.into_iter().map(|account| account.limit - self.spending.spent(&account));
         Grant::Given(left.fold(Amount::MAX, Amount::least))
     }
 
@@ -255,6 +303,10 @@ impl Purse {
     fn settle(&mut self, transmission: u64, cost: Amount, end: State) {
         let Some(State::Reserved(reserved)) = self.states.get(&transmission).cloned() else { return };
         self.recharge(&reserved, cost);
+        if let Some(&Booking { at, .. }) = self.bookings.get(&transmission).filter(|_| end == State::Spent) {
+            let Tally { since, transmissions } = self.tally.unwrap_or(Tally { since: at, transmissions: 0 });
+            self.change(Entry::Tally(Tally { since: since.min(at), transmissions: transmissions + 1 }));
+        }
         self.change(Entry::State(transmission, end));
     }
 
@@ -284,10 +336,13 @@ impl Purse {
     }
 
     fn recharge(&mut self, charged: &Reserve, cost: Amount) {
+        if let Some(booking) = self.bookings.get(&charged.transmission) {
+            return self.change(Entry::Spending(self.spending.rebook(booking, charged.amount, cost)));
+        }
         for account in &charged.accounts {
             // The policy may have changed the limit since the reservation.
-            let latest = self.balances.get(&account.name).map_or(account, |(latest, _)| latest).clone();
-            self.change(Entry::Balance(latest, self.spent(account) - charged.amount + cost));
+            let latest = self.spending.balances.get(&account.name).map_or(account, |(latest, _)| latest).clone();
+            self.change(Entry::Balance(latest, self.spending.balance(account) - charged.amount + cost));
         }
     }
 
@@ -299,7 +354,10 @@ impl Purse {
 
     fn apply(&mut self, entry: Entry) {
         match entry {
-            Entry::Balance(account, spent) => _ = self.balances.insert(account.name.clone(), (account, spent)),
+            Entry::Balance(account, spent) => _ = self.spending.balances.insert(account.name.clone(), (account, spent)),
+            Entry::Booking(transmission, booking) => _ = self.bookings.insert(transmission, booking),
+            Entry::Spending(change) => self.spending.apply(change),
+            Entry::Tally(tally) => self.tally = Some(tally),
             Entry::Job(key, state) => {
                 let JobState { number, reported, .. } = state;
                 if let Some(before) = self.jobs.insert(key, state) {
@@ -343,8 +401,9 @@ impl Purse {
         assert!(self.log.next() == self.due, "every change is durable before anybody is answered");
         for held in self.held.drain(..) {
             match held {
-                Held::Reserve(call, grant) => call.reply(grant, ctx),
-                Held::ReserveInTurn(call, grant) => call.reply(grant, ctx),
+                Held::Grant(Asker::Reserve(call), grant) => call.reply(grant, ctx),
+                Held::Grant(Asker::ReserveInTurn(call), grant) => call.reply(grant, ctx),
+                Held::Grant(Asker::Claim(call), grant) => call.reply(grant, ctx),
                 Held::Settle(call) => call.reply((), ctx),
                 Held::SettleJobs(call) => call.reply((), ctx),
                 Held::Cancel(call, is_barred) => call.reply(is_barred, ctx),
@@ -357,18 +416,24 @@ impl Purse {
     fn compact(&mut self, ctx: &mut Ctx<'_, Self>) -> Result<(), Failure> {
         assert!(self.unwritten.is_empty(), "the copy holds only what is durable");
         let values = self.states.len().max(self.config.remembered)
-            + self.balances.len()
+            + self.spending.values()
             + self.forgotten.len()
             + self.jobs.len();
         let start = self.log.next();
         if start - self.log.start() < 16 * values as u64 {
             return Ok(());
         }
-        let balances = self.balances.values().map(|(account, spent)| Entry::Balance(account.clone(), *spent));
+        let payers: BTreeSet<u64> =
+            self.jobs.values().filter_map(|job| Some(job.payer.as_ref()?.transmission)).collect();
+        self.bookings.retain(|id, _| payers.contains(id) || matches!(self.states.get(id), Some(State::Reserved(_))));
+        let balances = self.spending.balances.values().map(|(account, spent)| Entry::Balance(account.clone(), *spent));
         let states = self.states.iter().map(|(transmission, state)| Entry::State(*transmission, state.clone()));
         let jobs = self.jobs.iter().map(|(key, state)| Entry::Job(*key, state.clone()));
-        let all: Vec<Entry> =
-            balances.chain(states).chain(jobs).chain(self.forgotten.values().copied().map(Entry::Forgotten)).collect();
+        let mut all: Vec<Entry> = balances.chain(states).chain(jobs).collect();
+        all.extend(self.forgotten.values().copied().map(Entry::Forgotten));
+        all.extend(self.spending.copy().map(Entry::Spending));
+        all.extend(self.bookings.iter().map(|(transmission, booking)| Entry::Booking(*transmission, booking.clone())));
+        all.extend(self.tally.map(Entry::Tally));
         for entries in all.chunks(batch_max(ctx)) {
             self.log.append_all(entries, &mut ctx.disk())?;
             self.due += entries.len() as u64;

@@ -5,6 +5,7 @@
 use super::billing::Quote;
 use super::chunks::Sample;
 use super::cost::Account;
+use super::coverage::Coverage;
 use super::denial::Denial;
 use super::evidence::{Declaration, Details};
 use super::message::{Declare, Release, Transmit};
@@ -65,6 +66,8 @@ pub struct Examined {
     pub uninspected: Uninspected,
     /// How it is billed.
     pub quote: Quote,
+    /// What its budgets cover.
+    pub coverage: Coverage,
 }
 
 /// Like [`examine`], with [`Naming::unkeyed`] and without the details.
@@ -91,7 +94,12 @@ pub fn examine(policy: &Policy, request: &Request<'_>, naming: Naming, planted: 
         placeholders: BTreeMap::new(),
         adds_usage: false,
     };
-    let mut examined = Examined { prepared, uninspected: Uninspected::default(), quote: Quote::default() };
+    let mut examined = Examined {
+        prepared,
+        uninspected: Uninspected::default(),
+        quote: Quote::default(),
+        coverage: Coverage::default(),
+    };
     examined.prepared.accounts = examined.admit(policy, request, naming, planted).map_err(|denial| denial.to_string());
     examined
 }
@@ -107,7 +115,7 @@ impl Examined {
     /// The request for a boundary. The carrier must also accept [`Carry`](super::message::Carry).
     pub fn declare(self, via: To<Transmit>) -> Declare {
         let details = Details { uninspected: self.uninspected, is_rough: self.quote.is_rough, job: None };
-        Declare { release: self.prepared.release(via), details }
+        Declare { release: self.prepared.release(via), details, coverage: self.coverage }
     }
 
     fn admit(
@@ -121,6 +129,7 @@ impl Examined {
         let Declaration { destination, sender, purpose, .. } = &*declared;
         let rules = policy.rules(destination, sender, purpose).map_err(Denial::Rule)?;
         let accounts = policy.accounts(destination, sender, purpose, request.at).map_err(Denial::Rule)?;
+        self.coverage = policy.coverage(destination, sender, purpose, request.at);
         let mut reducer = Reducer::with_naming(rules.trust, naming);
         let mut payload = reducer.payload(request.payload, rules)?;
         declared.url = url(rules, request.path, &mut reducer)?;
@@ -132,6 +141,7 @@ impl Examined {
         declared.removed = reducer.removed;
         declared.most.bytes = payload.len() as u64;
         self.quote = quote?;
+        self.coverage.headroom = self.quote.headroom;
         self.prepared.adds_usage = self.quote.adds_usage;
         declared.chunks = Sample::of(&payload);
         self.uninspected = reducer.uninspected;

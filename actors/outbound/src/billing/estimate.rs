@@ -29,6 +29,8 @@ pub(super) struct Bound {
     /// The vendor's tools have fees, and may add input after the first report.
     pub hosted: Hosted,
     pub is_stream: bool,
+    /// Whether more input is reserved than `counts` has, because the context window is only assumed.
+    pub assumes_context: bool,
 }
 
 /// The usage that a reply has shown so far.
@@ -65,7 +67,7 @@ impl Quote {
         let room = bound.counts.generated().saturating_sub(reported.generated());
         let output = reported.generated() + text_bytes.saturating_add(unseen).min(room);
         let knows_input = reported.context() > if bound.hosted.is_used { bound.counts.context() } else { 0 };
-        if !knows_input && output == bound.counts.generated() {
+        if !knows_input && output == bound.counts.generated() && !bound.assumes_context {
             return None;
         }
         let input = if knows_input { reported } else { bound.counts };
@@ -77,7 +79,8 @@ impl Quote {
     pub(super) fn beyond_reservation(&self, shown: &Reported) -> Option<Charge> {
         let bound = self.bound.as_ref().filter(|_| !self.starts_job)?;
         let reserved = self.assume(bound.counts, bound, &Reported::default());
-        Some(self.assume(bound.counts, bound, shown)).filter(|charge| charge.money > reserved.money)
+        Some(self.assume(bound.counts, bound, shown))
+            .filter(|charge| charge.money > reserved.money.max(self.most.money))
     }
 
     /// Prices assumed tokens, with the model, fees and tiers that the reply has shown.
@@ -89,7 +92,11 @@ impl Quote {
         let requested = price(&self.terms().requested_tariff(), self.model.as_deref());
         let served = shown.served_model().filter(|model| self.tariff.names(model));
         let served = served.map(|model| price(&self.tariff, Some(model)));
-        served.filter(|served| served.money > requested.money).unwrap_or(requested).rough_if(true)
+        served
+            .filter(|served| served.money > requested.money)
+            .unwrap_or(requested)
+            .plus(shown.nested_charge(self.terms()))
+            .rough_if(true)
     }
 }
 

@@ -51,6 +51,14 @@ impl<'j> Object<'j> {
         self.0.get(name).copied().unwrap_or_default()
     }
 
+    pub fn fields(&self) -> impl Iterator<Item = (&str, Lazy<'j>)> {
+        self.0.iter().map(|(name, field)| (name.as_str(), *field))
+    }
+
+    pub fn remove(&mut self, name: &str) -> Lazy<'j> {
+        self.0.remove(name).unwrap_or_default()
+    }
+
     /// Returns a field that is a string without escapes, or else the empty string.
     pub fn word(&self, name: &str) -> &'j str {
         self.field(name).get()
@@ -79,6 +87,7 @@ pub(super) struct Fields<'j> {
     pub stream: Option<bool>,
     stream_options: Lazy<'j>,
     pub background: Lazy<'j>,
+    background_options: Lazy<'j>,
     pub service_tier: Lazy<'j>,
     pub speed: Lazy<'j>,
     pub inference_geo: Lazy<'j>,
@@ -126,6 +135,9 @@ pub(super) struct Hosted {
     pub searches_without_tool: bool,
     /// Whether a tool other than the web search has a fee.
     pub has_other_fees: bool,
+    /// Whether the request allows any number of searches.
+    pub has_unlimited_searches: bool,
+    pub generates_images: bool,
 }
 
 impl<'j> Fields<'j> {
@@ -187,6 +199,11 @@ impl<'j> Fields<'j> {
             || references.iter().any(|name| contains(payload, name))
     }
 
+    /// Whether the request lets a background response take hours, in return for a discount.
+    pub fn has_completion_window(&self) -> bool {
+        !["", "soonest"].contains(&self.background_options.get::<Object<'_>>().word("completion_window"))
+    }
+
     /// Whether an option or the model's name asks for a web search.
     fn searches_without_tool(&self) -> bool {
         self.web_search_options.is_set()
@@ -199,15 +216,17 @@ impl<'j> Fields<'j> {
         let searches_without_tool = self.searches_without_tool();
         let searches = u64::from(searches_without_tool);
         let is_used = searches > 0 || self.fallbacks.is_set() || self.mcp_servers.is_set();
-        let mut hosted = Hosted { is_used, searches, searches_without_tool, has_other_fees: false };
+        let mut hosted = Hosted { is_used, searches, searches_without_tool, ..Hosted::default() };
         for tool in self.tools.get::<Vec<Lazy<'_>>>().into_iter().map(Lazy::get::<Item<'_>>) {
             // A router puts its name before its own tools, as in `openrouter:web_search`.
             let name = tool.r#type.split_once(':').map_or(tool.r#type, |(_, name)| name);
             let is_any = |kinds: &[&str]| kinds.iter().any(|kind| name.starts_with(kind));
             hosted.has_other_fees |= is_any(&["file_search", "code_", "image_generation"]);
+            hosted.generates_images |= is_any(&["image_generation"]);
             hosted.is_used |= hosted.has_other_fees || is_any(&["web_", "mcp", "advisor", "tool_search"]);
             if name.starts_with("web_search") {
                 let uses = tool.max_uses.or(self.max_tool_calls.get());
+                hosted.has_unlimited_searches |= uses.is_none();
                 hosted.searches = hosted.searches.saturating_add(uses.unwrap_or(1));
             }
         }

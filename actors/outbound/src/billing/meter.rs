@@ -123,6 +123,7 @@ impl Meter {
         let is_final = has_ended && !self.has_failed && self.text_bytes == 0 && !omits_input;
         let reported = self.charge.filter(|_| is_final);
         let free = Charge::default();
+        let nested = self.latest.nested_charge(self.quote.terms());
         let (own, job) = match endpoint.job() {
             Some(id) => {
                 // A response that did not run in the background was charged when it was created.
@@ -132,24 +133,29 @@ impl Meter {
                 (Some(free.rough_if(!endpoint.is_free() && job.is_none() && self.status < 300)), job)
             }
             None if endpoint.is_free() => (Some(free), None),
-            None if self.status >= 300 => (reported.or(Some(free.rough_if(TIMEOUTS.contains(&self.status)))), None),
+            None if self.status >= 300 => (reported.or(Some(nested.rough_if(TIMEOUTS.contains(&self.status)))), None),
             None => {
-                let known = self.early_failure().or(*fixed).or(reported);
-                let own = known.or_else(|| self.estimate(elapsed?)).filter(|_| *endpoint != Endpoint::Session);
+                let known = self.early_failure(nested).or(fixed.map(|fixed| fixed.plus(nested))).or(reported);
+                let has_nested = (nested.is_rough || nested.amount(0).tokens > 0) && !self.quote.starts_job;
+                let reserved = has_nested.then(|| self.quote.most.plus(nested).rough_if(true));
+                let own = known.or_else(|| self.estimate(elapsed?)).or(reserved);
+                let own = own.filter(|_| *endpoint != Endpoint::Session);
                 (own, self.started.filter(|_| own.is_none()).map(|key| Job::Started { key }))
             }
         };
+        // The reply with a job's usage does not show the discount, so the start has to say that the charge is too high.
+        let is_rough = own.is_some_and(|it| it.is_rough) || (self.quote.has_discount && self.status < 300);
         Receipt {
             outcome: Outcome::Answered { status: self.status, back: self.back, usage: own.map(|it| it.usage) },
             cost: own.map(|it| it.amount(*bytes)),
-            details: Details { is_rough: own.is_some_and(|it| it.is_rough), job, ..Details::default() },
+            details: Details { is_rough, job, ..Details::default() },
         }
     }
 
     /// The charge of a reply that has held only an error. A job that has started goes on without its stream.
-    fn early_failure(&self) -> Option<Charge> {
+    fn early_failure(&self, nested: Charge) -> Option<Charge> {
         let free = self.failure.charge().filter(|_| self.started.is_none() && self.unread.trim_ascii().is_empty())?;
-        Some(self.charge.unwrap_or(free))
+        Some(self.charge.unwrap_or(free.plus(nested)))
     }
 
     fn estimate(&self, elapsed: Duration) -> Option<Charge> {

@@ -8,6 +8,7 @@ mod estimate;
 mod failure;
 mod fields;
 mod meter;
+mod nested;
 mod quote;
 mod reading;
 mod tools;

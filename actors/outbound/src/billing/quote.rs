@@ -3,9 +3,9 @@
 use super::contains;
 use super::endpoint::Endpoint;
 use super::estimate::Bound;
-use super::fields::{Fields, Lazy};
+use super::fields::{Fields, Hosted, Lazy};
 use super::usage::Terms;
-use crate::cost::Account;
+use crate::cost::{Account, Amount};
 use crate::denial::Denial;
 use crate::evidence::Declaration;
 use crate::paths;
@@ -20,6 +20,10 @@ const OUTPUT_TOKENS: u64 = 128_000;
 const OUTPUT_TOKENS_MAX: u64 = 100_000_000;
 /// Input tokens that destinations add on their own, for example to explain tools.
 const ADDED_TOKENS: u64 = 1_000;
+/// The context window of a model for which the policy states none: that of the vendors' large models.
+const CONTEXT_TOKENS: u64 = 1_050_000;
+/// The headroom for searches, if a request does not limit them.
+const SEARCHES: u64 = 20;
 /// The allowance for an input image. Vendors scale images down, so their length says little.
 const IMAGE_TOKENS: u64 = 5_000;
 /// The same for a large image at OpenAI, some of whose small models count many more tokens.
@@ -41,6 +45,12 @@ pub struct Quote {
     pub(super) destination: String,
     pub(super) url: String,
     pub(super) bytes: u64,
+    /// The reservation.
+    pub(super) most: Charge,
+    /// What the service's own tools may add to it.
+    pub(crate) headroom: Amount,
+    /// Whether the request selects a discount that no price of the policy has.
+    pub(super) has_discount: bool,
     /// The charge, if the request alone determines it.
     pub(super) fixed: Option<Charge>,
     pub(super) bound: Option<Bound>,
@@ -79,7 +89,13 @@ impl Quote {
         declared.price = price.unwrap_or_default();
         declared.most.bytes = sent.len() as u64;
         let needs_price = accounts.iter().any(|account| account.limit.money < u64::MAX);
-        let estimator = Estimator { endpoint: &endpoint, rules, destination: &declared.destination, needs_price };
+        let estimator = Estimator {
+            endpoint: &endpoint,
+            rules,
+            destination: &declared.destination,
+            needs_price,
+            has_budget: budget.is_some(),
+        };
         let most = match &endpoint {
             free if free.is_free() || (*free == Endpoint::Text && sent.is_empty()) => Some(Most::default()),
             _ if !is_readable => None,
@@ -87,15 +103,13 @@ impl Quote {
             _ => estimator.request(&fields, sent)?,
         };
         if let (None, Some(Account { name, .. })) = (&most, budget) {
-            let remedy = if is_readable {
-                "name one, or set the destination's `job_tokens`"
-            } else {
-                "send JSON or a form, with each field once"
-            };
-            return Err(Denial::UnboundedCost { budget: name.clone(), remedy });
+            return Err(Denial::UnboundedCost { budget: name.clone(), remedy: remedy(is_readable, model.is_some()) });
         }
-        let Most { charge, is_fixed, bound } =
-            most.unwrap_or(Most::up_to(Charge::default().rough_if(!rules.prices.is_empty())));
+        let most = most.unwrap_or(Most::up_to(Charge::default().rough_if(!rules.prices.is_empty())));
+        most.check_context(accounts)?;
+        let headroom = estimator.headroom(&most, model.as_deref(), sent);
+        let has_discount = fields.has_completion_window() && !rules.prices.is_empty();
+        let Most { charge, is_fixed, bound, .. } = most;
         declared.most = charge.amount(declared.most.bytes);
         let is_job = matches!(endpoint, Endpoint::Job | Endpoint::Session | Endpoint::MessageBatch);
         let is_response = path.split('?').next().is_some_and(|path| path.trim_end_matches('/').ends_with("/responses"));
@@ -110,6 +124,9 @@ impl Quote {
             destination: declared.destination.clone(),
             url: rules.url.0.clone(),
             bytes: declared.most.bytes,
+            most: charge,
+            headroom,
+            has_discount,
             fixed: is_fixed.then_some(charge),
             bound,
             planted: Planted::default(),
@@ -144,17 +161,36 @@ impl Quote {
     }
 }
 
+/// How to give a limit to a request whose cost has none.
+fn remedy(is_readable: bool, has_model: bool) -> &'static str {
+    match (is_readable, has_model) {
+        (false, _) => "send JSON or a form, with each field once",
+        (true, false) => "name a `model`, or set the destination's `job_tokens`",
+        (true, true) => "set the destination's `job_tokens`",
+    }
+}
+
 #[derive(Default)]
 struct Most {
     charge: Charge,
     /// Whether a successful call costs just this.
     is_fixed: bool,
     bound: Option<Bound>,
+    /// Whether it includes [`CONTEXT_TOKENS`] for input that the request does not show.
+    assumes_context: bool,
 }
 
 impl Most {
     fn up_to(charge: Charge) -> Most {
-        Most { charge, is_fixed: false, bound: None }
+        Most { charge, ..Most::default() }
+    }
+
+    /// Refuses a call that the assumed context window keeps out of a budget for good. A 402 would not name the remedy.
+    fn check_context(&self, accounts: &[Account]) -> Result<(), Denial> {
+        match accounts.iter().find(|account| self.assumes_context && !self.charge.amount(0).fits(account.limit)) {
+            Some(account) => Err(Denial::UnknownContext { budget: account.name.clone(), tokens: CONTEXT_TOKENS }),
+            None => Ok(()),
+        }
     }
 }
 
@@ -164,17 +200,41 @@ struct Estimator<'e> {
     rules: &'e Destination,
     destination: &'e str,
     needs_price: bool,
+    /// Whether a budget of tokens or money applies.
+    has_budget: bool,
 }
 
 impl Estimator<'_> {
     fn batch(&self, batch: &Fields<'_>) -> Result<Option<Most>, Denial> {
         let mut sum = None;
+        let mut assumes_context = false;
         for body in batch.batch() {
             let Some(fields) = Fields::read(body) else { return Ok(None) };
             let Some(most) = self.request(&fields, body)? else { return Ok(None) };
             sum = Some(most.charge.plus(sum.unwrap_or_default()));
+            assumes_context |= most.assumes_context;
         }
-        Ok(sum.map(Most::up_to))
+        Ok(sum.map(|sum| Most { assumes_context, ..Most::up_to(sum) }))
+    }
+
+    /// An allowance for what the service's own tools add to a call. Nothing in a request bounds that.
+    fn headroom(&self, most: &Most, model: Option<&str>, payload: &[u8]) -> Amount {
+        let prices = &self.rules.prices;
+        let none = Counts::default();
+        let hosted: Hosted = most.bound.as_ref().map(|bound| bound.hosted).unwrap_or_default();
+        let has_context = most.assumes_context || model.and_then(|it| prices.rates(it)?.context).is_some();
+        let input = if hosted.is_used && !has_context { CONTEXT_TOKENS } else { 0 };
+        let searches = if hosted.has_unlimited_searches { SEARCHES } else { 0 };
+        let mut headroom = prices.charge(model, Counts { input, searches, ..none }, &[]);
+        if hosted.generates_images {
+            let image = Counts { images: 1, output: GENERATED_IMAGE_TOKENS, ..none };
+            headroom = headroom.plus(prices.charge(None, image, &[]));
+        }
+        // Any model may write an SVG.
+        if (hosted.generates_images || *self.endpoint == Endpoint::Images) && contains(payload, "\"svg\"") {
+            headroom = headroom.plus(prices.charge(None, Counts { output: OUTPUT_TOKENS, ..none }, &[]));
+        }
+        headroom.amount(0)
     }
 
     fn request(&self, fields: &Fields<'_>, payload: &[u8]) -> Result<Option<Most>, Denial> {
@@ -195,10 +255,10 @@ impl Estimator<'_> {
             Endpoint::Text | Endpoint::Completions | Endpoint::Messages | Endpoint::MessageBatch => {
                 Some(self.text(rates, fields, payload))
             }
-            _ => self
-                .media(rates, fields, payload.len() as u64)
-                .or(allowance)
-                .or_else(|| Some(Most::up_to(self.text(rates, fields, payload).charge.rough_if(true)))),
+            _ => self.media(rates, fields, payload.len() as u64).or(allowance).or_else(|| {
+                // The length of the request says nothing about such work, so no budget can rely on it.
+                (!self.has_budget).then(|| Most::up_to(self.text(rates, fields, payload).charge.rough_if(true)))
+            }),
         })
     }
 
@@ -206,7 +266,7 @@ impl Estimator<'_> {
         let none = Counts::default();
         let prompt = fields.prompt.0.len() as u64;
         let charge = |counts| rates.charge(counts, &[]);
-        let fixed = |charge| Most { charge, is_fixed: true, bound: None };
+        let fixed = |charge| Most { is_fixed: true, ..Most::up_to(charge) };
         let about = |counts| Most::up_to(charge(counts).rough_if(true));
         let characters = || fields.input.get::<String>().chars().count() as u64;
         let seconds = fields.audio_seconds();
@@ -245,7 +305,9 @@ impl Estimator<'_> {
         let image =
             |length: u64| if is_anthropic { IMAGE_TOKENS } else { length.clamp(IMAGE_TOKENS, IMAGE_TOKENS_MAX) };
         let seen = images.iter().fold(payload.len() as u64 + ADDED_TOKENS, |sum, length| sum - length + image(*length));
-        let is_open = hosted.is_used || fields.has_unseen_input(payload);
+        let has_unseen_input = fields.has_unseen_input(payload);
+        let is_open = hosted.is_used || has_unseen_input;
+        let assumes_context = self.has_budget && has_unseen_input && rates.context.is_none() && seen < CONTEXT_TOKENS;
         let input = rates.context.map_or(seen, |context| if is_open { context } else { seen.min(context) });
         let each = fields.output_limit().or(self.rules.output_tokens).unwrap_or(OUTPUT_TOKENS);
         let output = each.min(rates.context.unwrap_or(each)).saturating_mul(fields.choices()).min(OUTPUT_TOKENS_MAX);
@@ -256,29 +318,37 @@ impl Estimator<'_> {
         let [tier, speed, region] = [fields.service_tier, fields.speed, fields.inference_geo].map(Lazy::get::<String>);
         let tiers = [if *self.endpoint == Endpoint::MessageBatch { "batch" } else { &tier }, &speed, &region];
         // Any of these may apply to all of the input. OpenAI writes to its cache unasked.
-        let kinds = [
-            (!is_anthropic || contains(payload, "\"cache_control\"")).then_some(Counts { cache_write: input, ..rest }),
-            contains(payload, if is_anthropic { "\"1h\"" } else { "\"12h\"" })
-                .then_some(Counts { cache_write_long: input, ..rest }),
-            contains(payload, "\"input_audio\"").then_some(Counts { audio_input: input, ..rest }),
-        ];
-        let mut counts = Counts { input, ..rest };
-        let mut charge = rates.charge(counts, &tiers);
-        for kind in kinds.into_iter().flatten() {
-            let money = rates.charge(kind, &tiers).money;
-            if money > charge.money {
-                counts = kind;
-                charge.money = money;
+        let writes = !is_anthropic || contains(payload, "\"cache_control\"");
+        let writes_long = contains(payload, if is_anthropic { "\"1h\"" } else { "\"12h\"" });
+        let has_audio = contains(payload, "\"input_audio\"");
+        let dearest = |input| {
+            let kinds = [
+                writes.then_some(Counts { cache_write: input, ..rest }),
+                writes_long.then_some(Counts { cache_write_long: input, ..rest }),
+                has_audio.then_some(Counts { audio_input: input, ..rest }),
+            ];
+            let mut counts = Counts { input, ..rest };
+            let mut charge = rates.charge(counts, &tiers);
+            for kind in kinds.into_iter().flatten() {
+                let money = rates.charge(kind, &tiers).money;
+                if money > charge.money {
+                    counts = kind;
+                    charge.money = money;
+                }
             }
-        }
+            (counts, charge)
+        };
+        let (counts, shown) = dearest(input);
+        let charge = if assumes_context { dearest(CONTEXT_TOKENS).1 } else { shown };
         let bound = Bound {
             counts,
             tiers: tiers.map(str::to_owned),
             choices: fields.choices(),
             hosted,
             is_stream: fields.stream == Some(true),
+            assumes_context,
         };
         let is_rough = hosted.is_used || !images.is_empty() || (is_open && rates.context.is_none());
-        Most { charge: charge.rough_if(is_rough), is_fixed: false, bound: Some(bound) }
+        Most { charge: charge.rough_if(is_rough), is_fixed: false, bound: Some(bound), assumes_context }
     }
 }

@@ -10,6 +10,12 @@ use serde_json::Value;
 pub(super) const INPUT: [&str; 2] = ["prompt_tokens", "input_tokens"];
 pub(super) const OUTPUT: [&str; 2] = ["completion_tokens", "output_tokens"];
 
+/// The other counts of a usage object that are charged, or that are part of one that is.
+const KNOWN_COUNTS: &str = "total_tokens reasoning_tokens cached_tokens prompt_cache_hit_tokens prompt_cache_miss_tokens \
+    cache_read_input_tokens cache_creation_input_tokens audio_tokens text_tokens num_search_queries";
+/// The endings of fields that count something other than tokens.
+const UNITS: [&str; 7] = ["_requests", "_calls", "_queries", "_searches", "_units", "_images", "_characters"];
+
 /// The tokens of a usage object, by kind.
 pub(super) struct Reading {
     pub counts: Counts,
@@ -136,6 +142,15 @@ fn subdivide(mut counts: Counts, usage: &Value) -> Counts {
     let audio = ["completion_tokens_details", "output_tokens_details"].map(|name| &usage[name]["audio_tokens"]);
     counts.audio_output = take(&mut counts.output, &largest(audio).into());
     counts
+}
+
+/// Whether a usage object counts something that no [`Reading`] has. A total includes tokens of any name.
+pub(super) fn has_unknown_counts(usage: &Value) -> bool {
+    let is_known = |name: &str| INPUT.into_iter().chain(OUTPUT).chain(KNOWN_COUNTS.split(' ')).any(|it| it == name);
+    let has_total = count(&usage["total_tokens"]).is_some();
+    let is_count =
+        |name: &str| UNITS.iter().any(|unit| name.ends_with(unit)) || (name.ends_with("_tokens") && !has_total);
+    usage.as_object().into_iter().flatten().any(|(name, value)| is_count(name) && !is_known(name) && number(value) > 0)
 }
 
 fn input_details(usage: &Value) -> &Value {

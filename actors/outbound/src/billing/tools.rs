@@ -40,6 +40,8 @@ pub(super) struct Tools {
 struct Calls {
     searches: u64,
     images: u64,
+    /// Whether an image was not generated. It has no price per image, but may have used tokens.
+    has_failed_image: bool,
     /// Whether a search did not succeed, so that it may be free.
     has_failed_search: bool,
     /// Whether a tool ran whose fee a policy cannot state.
@@ -59,6 +61,7 @@ impl Calls {
                 calls.has_failed_search = !["", "completed"].contains(&item.word("status"));
             }
             ("web_search_tool_result", _) => calls.has_failed_search = inner_type("content").ends_with("error"),
+            ("image_generation_call", _) if item.word("status") == "failed" => calls.has_failed_image = true,
             ("image_generation_call", _) => calls.images = 1,
             ("shell_call", _) => calls.has_unpriced = inner_type("environment").starts_with("container"),
             ("server_tool_use", name) => {
@@ -77,6 +80,7 @@ impl Calls {
         Calls {
             searches: with(self.searches, other.searches),
             images: with(self.images, other.images),
+            has_failed_image: self.has_failed_image || other.has_failed_image,
             has_failed_search: self.has_failed_search || other.has_failed_search,
             has_unpriced: self.has_unpriced || other.has_unpriced,
         }
@@ -174,21 +178,25 @@ impl Tools {
     /// The cost of the images that the reply has generated so far.
     pub fn image_fees(&self, tariff: &Tariff) -> Charge {
         let price = |counts| tariff.charge(Some(IMAGE_TOOL), counts, &[]);
-        let images = self.calls().images;
-        let reading = Reading::of(&self.usage["image_gen"]).filter(|reading| reading.counts.tokens() > 0);
+        let Calls { images, has_failed_image, .. } = self.calls();
+        let reading = Reading::of(&self.usage["image_gen"]);
+        // Only a count of zero shows that a failure was free.
+        let is_free = reading.as_ref().is_some_and(|reading| reading.counts.tokens() == 0);
+        let may_cost_more = has_failed_image && !is_free && !tariff.is_empty();
+        let reading = reading.filter(|_| !is_free);
         let reported = reading.map(|reading| price(reading.counts).rough_if(!reading.is_certain));
         if images > 0 && tariff.rates(IMAGE_TOOL).is_some_and(|rates| rates.image.is_some()) {
             return Charge {
                 usage: reported.unwrap_or_default().usage,
-                ..price(Counts { images, ..Counts::default() })
+                ..price(Counts { images, ..Counts::default() }).rough_if(may_cost_more)
             };
         }
         let allowance = Counts { output: images.saturating_mul(GENERATED_IMAGE_TOKENS), ..Counts::default() };
-        reported.unwrap_or_else(|| price(allowance).rough_if(images > 0))
+        reported.unwrap_or_else(|| price(allowance).rough_if(images > 0 || may_cost_more))
     }
 }
 
 /// Whether a value is a count above zero, or an object that contains one.
-fn is_positive(value: &Value) -> bool {
+pub(super) fn is_positive(value: &Value) -> bool {
     value.as_object().map_or(count(value) > Some(0), |fields| fields.values().any(is_positive))
 }

@@ -2,7 +2,8 @@
 
 use super::estimate::Bound;
 use super::fields::Object;
-use super::reading::{Reading, count, largest};
+use super::nested::Nested;
+use super::reading::{Reading, count, has_unknown_counts, largest};
 use super::tools::Tools;
 use crate::cost::MONEY_UNIT;
 use crate::tariff::{BASIC_TIERS, Charge, Counts, Tariff};
@@ -52,7 +53,7 @@ pub(super) struct Reported {
     /// The service tier, the speed and the region.
     tiers: [Value; 3],
     pub tools: Tools,
-    svg_usage: Value,
+    nested: Nested,
     per_model_usage: Value,
     trained_tokens: Value,
     pub duration: Value,
@@ -80,14 +81,17 @@ impl Reported {
     pub fn read(json: &[u8]) -> Option<Reported> {
         let mut fields: Object<'_> = serde_json::from_slice(json).ok()?;
         let r#type = fields.value("type");
+        let mut nested = Nested::default();
         for _ in 0..WRAPPERS {
-            let wrapped = ["message", "response", "result"].map(|name| fields.field(name));
-            if let Some(inner) = wrapped.into_iter().find(|inner| inner.0.starts_with('{'))
-                && !fields.field("usage").is_set()
-            {
-                fields = inner.get();
+            let wrapper =
+                ["message", "response", "result"].into_iter().find(|name| fields.field(name).0.starts_with('{'));
+            if let Some(name) = wrapper.filter(|_| !fields.field("usage").is_set()) {
+                let inner = fields.remove(name).get();
+                nested.read(&fields);
+                fields = inner;
             }
         }
+        nested.read(&fields);
         let value = |name: &str| fields.value(name);
         let usage = value("usage");
         let tier = |name| Some(value(name)).filter(Value::is_string).unwrap_or_else(|| usage[name].clone());
@@ -103,7 +107,7 @@ impl Reported {
             status: value("status"),
             model: value("model"),
             agent: value("agent"),
-            svg_usage: value("svg_usage"),
+            nested,
             per_model_usage: value("per_model_usage"),
             trained_tokens: value("trained_tokens"),
             duration: value("duration"),
@@ -116,6 +120,7 @@ impl Reported {
             later.tools.discard_counts();
         }
         self.tools.add(take(&mut later.tools));
+        self.nested.add(take(&mut later.nested));
         for (known, stated) in self.tiers.iter_mut().zip(&mut later.tiers).chain([(&mut self.model, &mut later.model)])
         {
             if !stated.is_null() && *stated != "" {
@@ -127,8 +132,8 @@ impl Reported {
     /// Takes all of a later event. Counts are cumulative, and an event may have only some of them.
     pub fn add(&mut self, mut later: Reported) {
         self.add_conditions(&mut later);
-        let Reported { usage: before, model, tiers, tools, .. } = take(self);
-        *self = Reported { model, tiers, tools, ..later };
+        let Reported { usage: before, model, tiers, tools, nested, .. } = take(self);
+        *self = Reported { model, tiers, tools, nested, ..later };
         if self.usage.is_object() {
             keep_highest(&mut self.usage, before);
         }
@@ -167,34 +172,53 @@ impl Reported {
             let actual = self.charge_as(served, terms)?;
             charge = if actual.money >= charge.money { actual } else { charge.rough_if(true) };
         }
+        charge = charge.plus(self.nested_charge(terms));
         // A stated cost has no currency, so it can only cast doubt on the charge.
         let stated = self.usage["cost"].as_f64().or(self.usage["cost"]["total_cost"].as_f64());
         let is_higher = stated.is_some_and(|cost| cost * MONEY_UNIT as f64 > charge.money as f64 * ROUNDING);
         Some(charge.rough_if(is_higher && !terms.tariff.is_empty()))
     }
 
-    fn charge_as(&self, model: Option<&str>, Terms { tariff, bound, is_batch, .. }: Terms<'_>) -> Option<Charge> {
+    /// The charge for the usage that the reply has besides its main one. It is due however the rest is charged.
+    pub fn nested_charge(&self, terms: Terms<'_>) -> Charge {
+        self.nested.charge(&self.usage, self.is_sum(), |usage| self.price(usage, None, terms))
+    }
+
+    fn is_sum(&self) -> bool {
+        SUMS.iter().any(|object| self.object == *object) || !self.agent.is_null()
+    }
+
+    /// Prices a usage object from any part of the reply. `model` applies if the object names none.
+    fn price(
+        &self,
+        usage: &Value,
+        model: Option<&str>,
+        Terms { tariff, bound, is_batch, .. }: Terms<'_>,
+    ) -> Option<Charge> {
         let mut tiers = self.tiers(bound);
-        // A service may serve a request in another tier than the requested one.
-        let is_unconfirmed = self.tiers[0].is_null() && !BASIC_TIERS.contains(&tiers[0]) && !tariff.is_empty();
         if is_batch || self.object == "batch" {
             tiers[0] = "batch";
         }
-        let is_sum = SUMS.iter().any(|object| self.object == *object) || !self.agent.is_null();
-        let price = |usage: &Value| {
-            let model = usage["model"].as_str().or(usage["model_name"].as_str()).or(model);
-            let Reading { counts, is_certain } = Reading::of(usage)?;
-            let rates = model.and_then(|model| tariff.rates(model));
-            let is_doubtful = rates.is_some_and(|rates| rates.is_doubtful(counts, is_sum));
-            Some(tariff.charge(model, counts, &tiers).rough_if(is_doubtful || !is_certain))
-        };
+        let model = usage["model"].as_str().or(usage["model_name"].as_str()).or(model);
+        let Reading { counts, is_certain } = Reading::of(usage)?;
+        let rates = model.and_then(|model| tariff.rates(model));
+        let is_doubtful = rates.is_some_and(|rates| rates.is_doubtful(counts, self.is_sum()));
+        Some(tariff.charge(model, counts, &tiers).rough_if(is_doubtful || !is_certain || has_unknown_counts(usage)))
+    }
+
+    fn charge_as(&self, model: Option<&str>, terms: Terms<'_>) -> Option<Charge> {
+        let Terms { tariff, bound, .. } = terms;
+        // A service may serve a request in another tier than the requested one.
+        let is_unconfirmed =
+            self.tiers[0].is_null() && !BASIC_TIERS.contains(&self.tiers(bound)[0]) && !tariff.is_empty();
+        let price = |usage: &Value| self.price(usage, model, terms);
         let plain = |counts| tariff.charge(model, counts, &[]);
         // Anthropic's totals leave out compaction, advisors and declined attempts; the iterations have everything.
         let steps =
             self.usage["iterations"].as_array().or(self.per_model_usage.as_array()).map_or(&[][..], Vec::as_slice);
         let has = |kind: &str| steps.iter().any(|step| step["type"] == kind);
         let total = (!has("message") && !has("fallback_message")).then_some(&self.usage);
-        let tokens = steps.iter().chain(total).chain([&self.svg_usage]).filter_map(price).reduce(Charge::plus);
+        let tokens = steps.iter().chain(total).filter_map(price).reduce(Charge::plus);
         let charge = tokens.or_else(|| {
             if let Some(input) = self.trained_tokens.as_u64() {
                 return Some(plain(Counts { input, ..Counts::default() }).rough_if(true));

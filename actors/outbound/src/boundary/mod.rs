@@ -14,11 +14,12 @@
 mod planted;
 
 use super::cost::Amount;
+use super::coverage::Coverage;
 use super::evidence::{Declaration, Details, Evidence, Piece, TRANSMISSIONS};
 use super::facts::Fact;
 use super::message::{
-    Backlog, Cancel, Carry, Declare, Delayed, Grant, Outcome, Receipt, Refusal, Release, Reserve, ReserveInTurn,
-    Settle, SettleJobs, Settlement, Transmit, readdress,
+    Backlog, Cancel, Carry, Claim, Declare, Delayed, Grant, Outcome, Receipt, Refusal, Release, Reserve, Settle,
+    SettleJobs, Settlement, Transmit, readdress,
 };
 use super::{QUEUE_HEARTBEAT, WRITE_RETRY_DELAY, batch_max, short};
 use component::{Call, Ctx, Reply, Request, Service, To, once};
@@ -76,8 +77,8 @@ component::hears! {
         Carried(Reply<Carry>),
         /// The purse knows of some costs and jobs.
         SettledJobs(Reply<SettleJobs>),
-        /// The purse grants or refuses a reservation that has waited.
-        ReservedInTurn(Reply<ReserveInTurn>),
+        /// The purse grants or refuses a declared transmission.
+        Claimed(Reply<Claim>),
         /// A sender waits no longer for room in a budget.
         GaveUp(Reply<Delayed>),
     }
@@ -201,17 +202,18 @@ impl Service for Boundary {
     fn hear(&mut self, heard: Heard, ctx: &mut Ctx<'_, Self>) -> Result<(), Halt> {
         match heard {
             Heard::Release(Request { call, question }) => {
-                self.on_release(Caller::Release(call), Declare { release: question, details: Details::default() }, ctx);
+                self.on_release(Caller::Release(call), question, Details::default(), None, ctx);
             }
-            Heard::Declare(Request { call, question }) => self.on_release(Caller::Declare(call), question, ctx),
+            Heard::Declare(Request { call, question: Declare { release, details, coverage } }) => {
+                self.on_release(Caller::Declare(call), release, details, Some(coverage), ctx);
+            }
             Heard::Backlog(Request { call, .. }) => call.reply(self.backlog() as u64, ctx),
-            Heard::Reserved(Reply { question, answer: Some(Grant::Refused(Refusal::Budget(account))), .. }) => {
-                self.wait_for_room(question, account, ctx);
-            }
             Heard::Reserved(Reply { question, answer, .. }) => self.on_reserved(question.transmission, answer, ctx),
-            Heard::ReservedInTurn(Reply { question, answer, .. }) => {
-                self.end_wait(question.0.transmission, answer, ctx);
-            }
+            Heard::Claimed(Reply { question: claim, answer, .. }) => match answer {
+                _ if claim.waits => self.end_wait(claim.reserve.transmission, answer, ctx),
+                Some(Grant::Refused(Refusal::Budget(account))) => self.wait_for_room(claim, account, ctx),
+                _ => self.on_reserved(claim.reserve.transmission, answer, ctx),
+            },
             Heard::GaveUp(Reply { question: Delayed { transmission, account }, .. }) => {
                 self.end_wait(transmission, Some(Grant::Refused(Refusal::Budget(account))), ctx);
             }
@@ -266,7 +268,14 @@ impl Service for Boundary {
 }
 
 impl Boundary {
-    fn on_release(&mut self, call: Caller, Declare { release, details }: Declare, ctx: &mut Ctx<'_, Self>) {
+    fn on_release(
+        &mut self,
+        call: Caller,
+        release: Release,
+        details: Details,
+        coverage: Option<Coverage>,
+        ctx: &mut Ctx<'_, Self>,
+    ) {
         let transmission = call.transmission();
         let Release { declaration, accounts, payload, via } = release;
         if let Some(outcome) = self.outcomes.get(&transmission) {
@@ -301,23 +310,25 @@ impl Boundary {
             }
             Ok(accounts) => {
                 let within = Retry { deadline: Some(self.config.budget_within), ..FOREVER };
-                ctx.request(
-                    self.config.reserve,
-                    Reserve { transmission, holder: self.holder, amount, accounts },
-                    within,
-                );
+                let reserve = Reserve { transmission, holder: self.holder, amount, accounts };
+                match coverage {
+                    Some(coverage) => {
+                        ctx.request(readdress(self.config.reserve), Claim::new(reserve, coverage), within)
+                    }
+                    None => ctx.request(self.config.reserve, reserve, within),
+                };
             }
         }
     }
 
-    fn wait_for_room(&mut self, reserve: Reserve, account: String, ctx: &mut Ctx<'_, Self>) {
-        let transmission = reserve.transmission;
-        // Senders and purses of the first release know nothing of the queue.
+    fn wait_for_room(&mut self, claim: Claim, account: String, ctx: &mut Ctx<'_, Self>) {
+        let transmission = claim.reserve.transmission;
+        // Senders of the first release know nothing of the queue.
         let Open { call: Some(Caller::Declare(_)), cargo: Some(cargo), .. } = &self.open[&transmission] else {
             return self.refuse(transmission, Refusal::Budget(account), ctx);
         };
         let heartbeat = Retry { first: QUEUE_HEARTBEAT, longest: QUEUE_HEARTBEAT, deadline: None };
-        let reservation = ctx.request(readdress(self.config.reserve), ReserveInTurn(reserve), heartbeat);
+        let reservation = ctx.request(readdress(self.config.reserve), claim.in_turn(), heartbeat);
         let timeout = once(QUEUE_TIMEOUT.min(self.config.answer_within));
         let notice = ctx.request(readdress(cargo.via), Delayed { transmission, account }, timeout);
         self.waits.insert(transmission, Wait { reservation, notice });
@@ -325,7 +336,7 @@ impl Boundary {
 
     fn end_wait(&mut self, transmission: u64, grant: Option<Grant>, ctx: &mut Ctx<'_, Self>) {
         let Some(Wait { reservation, notice }) = self.waits.remove(&transmission) else { return };
-        ctx.forget::<ReserveInTurn>(reservation);
+        ctx.forget::<Claim>(reservation);
         ctx.forget::<Delayed>(notice);
         if matches!(grant, Some(Grant::Given(_))) {
             ctx.mark(mark!("outbound.granted_in_turn"));

@@ -5,12 +5,16 @@
 //!
 //! Later calls may overtake a call while earlier ones keep it waiting anyway. Once only later calls are in its way, its
 //! amount is *earmarked*, and no later call gets that room. So small calls neither starve a large one nor wait in vain.
+//!
+//! Nothing bounds what a service's own tools use. Such a call needs only its reservation, but keeps its *headroom* from
+//! other calls while it is open. So near the end of a budget, these calls run one at a time.
 
-use super::{Held, Purse, State};
+use super::{Asker, Held, Purse, State};
 use crate::cost::{Account, Amount};
-use crate::message::{Grant, Refusal, Reserve, ReserveInTurn};
+use crate::coverage::Coverage;
+use crate::message::{Grant, Refusal, Reserve};
 use crate::{QUEUE_HEARTBEAT, batch_max};
-use component::{Call, Ctx, Request};
+use component::Ctx;
 use contract::{Duration, Time};
 use std::collections::BTreeMap;
 
@@ -31,6 +35,8 @@ pub(super) struct Queue {
     waiting: Vec<Waiter>,
     /// The ticket of each transmission that is reserved and not settled.
     open: BTreeMap<u64, u64>,
+    /// The headroom of those that have some.
+    headroom: BTreeMap<u64, Amount>,
     /// Tickets number the calls in order of arrival.
     last_ticket: u64,
     /// When each incarnation of a boundary last asked for a reservation.
@@ -44,8 +50,9 @@ pub(super) struct Queue {
 #[derive(Clone, Debug)]
 struct Waiter {
     /// The request to answer; `None` while the place is kept for a retry.
-    call: Option<Call<ReserveInTurn>>,
+    call: Option<Asker>,
     reserve: Reserve,
+    coverage: Option<Coverage>,
     ticket: u64,
     joined_at: Time,
     heard_at: Time,
@@ -101,15 +108,18 @@ impl Queue {
             self.open.insert(transmission, self.last_ticket);
         } else {
             self.open.remove(&transmission);
+            self.headroom.remove(&transmission);
             self.served_at = None;
         }
     }
 
-    pub(super) fn join(
-        &mut self,
-        Request { call, question: ReserveInTurn(reserve) }: Request<ReserveInTurn>,
-        now: Time,
-    ) {
+    pub(super) fn hold_headroom(&mut self, transmission: u64, headroom: Amount) {
+        if headroom != Amount::default() {
+            self.headroom.insert(transmission, headroom);
+        }
+    }
+
+    pub(super) fn join(&mut self, call: Asker, reserve: Reserve, coverage: Option<Coverage>, now: Time) {
         self.note_holder(reserve.holder, now);
         let call = Some(call);
         let own = self.waiting.iter().position(|known| known.reserve.transmission == reserve.transmission);
@@ -117,10 +127,19 @@ impl Queue {
             self.served_at = None;
         }
         match own.or_else(|| self.waiting.iter().position(|known| known.is_retried_by(&reserve))) {
-            Some(place) => self.waiting[place] = Waiter { call, reserve, heard_at: now, ..self.waiting[place] },
+            Some(place) => {
+                self.waiting[place] = Waiter { call, reserve, coverage, heard_at: now, ..self.waiting[place] }
+            }
             None if self.waiting.len() < WAITING_MAX => {
                 self.last_ticket += 1;
-                self.waiting.push(Waiter { call, reserve, ticket: self.last_ticket, joined_at: now, heard_at: now });
+                self.waiting.push(Waiter {
+                    call,
+                    reserve,
+                    coverage,
+                    ticket: self.last_ticket,
+                    joined_at: now,
+                    heard_at: now,
+                });
             }
             None => {}
         }
@@ -129,18 +148,23 @@ impl Queue {
 
 impl Purse {
     /// Answers a request at once, from the room that the queue leaves.
-    pub(super) fn reserve_behind_queue(&mut self, reserve: Reserve, ctx: &mut Ctx<'_, Self>) -> Grant {
+    pub(super) fn reserve_behind_queue(
+        &mut self,
+        reserve: Reserve,
+        coverage: Option<&Coverage>,
+        ctx: &mut Ctx<'_, Self>,
+    ) -> Grant {
         self.queue.note_holder(reserve.holder, ctx.now());
         self.serve_queue(ctx);
         let is_new = self.state(reserve.transmission).is_none();
-        if is_new && let Some(account) = self.short_account(&reserve, &Sums::default(), &self.queue.earmarked) {
+        if is_new && let Some(account) = self.short_now(&reserve, &self.queue.earmarked) {
             return Grant::Refused(Refusal::Budget(account.name.clone()));
         }
         if is_new && let Some(place) = self.queue.waiting.iter().position(|known| known.is_retried_by(&reserve)) {
             self.queue.waiting.remove(place);
             self.queue.served_at = None;
         }
-        self.reserve(reserve)
+        self.reserve(reserve, coverage)
     }
 
     /// Answers the waiting requests that fit now, and those that no settlement can make fit.
@@ -178,16 +202,16 @@ impl Purse {
             let reserve = &waiter.reserve;
             let is_new = self.state(reserve.transmission).is_none();
             let fits = |refunded, earmarked| self.short_account(reserve, refunded, earmarked).is_none();
-            let must_wait = is_new && !fits(&none, &earmarked) && fits(&open, &none);
+            let must_wait = is_new && self.short_now(reserve, &earmarked).is_some() && fits(&open, &none);
             let is_due = fits(&overtakers, &earmarked);
             // The grants must fit into one append.
             if let Some(call) = waiter.call.take_if(|_| self.held.len() <= batch_max(ctx) && !must_wait) {
-                let grant = self.reserve(reserve.clone());
+                let grant = self.reserve(reserve.clone(), waiter.coverage.as_ref());
                 if is_new && matches!(grant, Grant::Given(_)) {
                     self.queue.open.insert(reserve.transmission, waiter.ticket);
                     open.add(reserve);
                 }
-                self.held.push(Held::ReserveInTurn(call, grant));
+                self.held.push(Held::Grant(call, grant));
                 let is_withdrawn = self.state(reserve.transmission) == Some(&State::Barred);
                 if !is_withdrawn || now.since(waiter.joined_at) < LONG_WAIT {
                     continue;
@@ -199,6 +223,18 @@ impl Purse {
             self.queue.waiting.push(waiter);
         }
         earmarked
+    }
+
+    /// Finds an account that is too short as long as the open calls go on.
+    fn short_now<'r>(&self, reserve: &'r Reserve, earmarked: &Sums) -> Option<&'r Account> {
+        reserve.accounts.iter().find(|account| {
+            let shares = |id: u64| {
+                self.open_call(id).is_some_and(|open| open.accounts.iter().any(|it| it.budget() == account.budget()))
+            };
+            let headroom = self.queue.headroom.iter().filter(|(id, _)| shares(**id));
+            let held = headroom.fold(earmarked.get(account), |held, (_, headroom)| held + *headroom);
+            !reserve.amount.fits(self.left(account, Amount::default()) - held)
+        })
     }
 
     /// Finds an account that would be too short even if the `refunded` calls cost nothing.

@@ -12,6 +12,9 @@ use component::{Client, Ctx, To};
 use edge_protocol::planted::Planted;
 use std::sync::Arc;
 
+/// After so many requests, a sender's budgets get another name, period and scope. They still cover the same requests.
+const CHANGE_POLICY_AFTER: u64 = 20;
+
 component::config! {
     /// Configuration of a sender.
     pub struct Config {
@@ -30,6 +33,7 @@ component::config! {
 pub struct Sender {
     config: Config,
     policy: Arc<Policy>,
+    sent: u64,
 }
 
 impl Client for Sender {
@@ -37,12 +41,7 @@ impl Client for Sender {
     type Question = Release;
 
     fn new(config: &Config) -> Self {
-        let Config { budget_bytes, budget_tokens, budget_money, .. } = config;
-        let budgets = format!(
-            "budgets.volume = {{ bytes = {budget_bytes}, tokens = {budget_tokens} }}
-            budgets.cost = {{ money = {budget_money} }}"
-        );
-        Sender { config: config.clone(), policy: Arc::new(exchange::policy(&budgets)) }
+        Sender { config: config.clone(), policy: policy(config, "", ""), sent: 0 }
     }
 
     fn next(&mut self, ctx: &mut Ctx<'_, Driver<Self>>) -> (To<Release>, Release) {
@@ -64,9 +63,21 @@ impl Client for DeclaringSender {
     }
 
     fn next(&mut self, ctx: &mut Ctx<'_, Driver<Self>>) -> (To<Declare>, Declare) {
+        if self.0.sent == CHANGE_POLICY_AFTER {
+            self.0.policy = policy(&self.0.config, "-new", ", per = 'month', purposes = ['review']");
+        }
+        self.0.sent += 1;
         let (to, declare) = self.0.draw(ctx.random_below(3) > 0, ctx);
         (readdress(to), declare)
     }
+}
+
+fn policy(config: &Config, suffix: &str, keys: &str) -> Arc<Policy> {
+    let Config { budget_bytes, budget_tokens, budget_money, .. } = config;
+    Arc::new(exchange::policy(&format!(
+        "budgets.volume{suffix} = {{ bytes = {budget_bytes}, tokens = {budget_tokens}{keys} }}
+        budgets.cost{suffix} = {{ money = {budget_money}{keys} }}"
+    )))
 }
 
 impl Sender {

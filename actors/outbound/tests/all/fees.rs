@@ -7,7 +7,7 @@ use serde_json::{Value, json};
 
 const SEARCHING: &str = r#"{"model":"full","max_output_tokens":5,"tools":[{"type":"web_search"}]}"#;
 
-fn charged(payload: &str, body: &str) -> String {
+pub(crate) fn charged(payload: &str, body: &str) -> String {
     let kind = if body.starts_with('{') { "application/json" } else { "text/event-stream" };
     let quote = under(&POLICY.replace("budgets.all.money = 5", ""), "responses", payload).quote;
     let mut reply = Reply::quoted(quote, 200, kind, Default::default());
@@ -17,7 +17,7 @@ fn charged(payload: &str, body: &str) -> String {
 }
 
 /// Adds two tokens, which cost 12.
-fn used(mut reply: Value) -> Value {
+pub(crate) fn used(mut reply: Value) -> Value {
     reply["usage"]["input_tokens"] = 1.into();
     reply["usage"]["output_tokens"] = 1.into();
     reply

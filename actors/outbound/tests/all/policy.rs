@@ -208,7 +208,7 @@ fn a_policy_says_what_may_not_leave() {
         ("any", "", b"\x1f\x8b", "binary"),
         ("own", "", b"{\"user\":NaN}", "not JSON"),
         ("paid", "", br#"{"model":"x"}"#, "`x` has no price"),
-        ("paid", "", br#"{"model":"m","model":"m-large"}"#, "no `model`"),
+        ("paid", "", br#"{"model":"m","model":"m-large"}"#, "each field once"),
     ] {
         let refused = under(POLICY, destination, path, payload);
         assert!(refused.accounts.as_ref().unwrap_err().contains(why) && refused.payload.is_empty(), "{refused:?}");

@@ -25,9 +25,9 @@ pub(super) struct Arguments {
     /// The sender's name.
     #[arg(long, default_value = UNNAMED)]
     sender: String,
-    /// The purpose of the request.
-    #[arg(long, default_value = UNNAMED)]
-    purpose: String,
+    /// The purpose of the request; by default, the sender's, or else `unnamed`.
+    #[arg(long)]
+    purpose: Option<String>,
     /// The file to send.
     #[arg(long, value_name = "FILE", default_value = "/dev/stdin")]
     payload: PathBuf,
@@ -47,7 +47,7 @@ pub(super) fn run(args: &Arguments, catalog: &stormproof_node::node::Catalog) ->
     let destination = destination
         .ok_or_else(|| failure(USAGE, "the policy has no destination", "add [destinations.NAME] with a url"))?;
     let sender = &args.sender;
-    let purpose = &args.purpose;
+    let purpose = args.purpose.as_deref().or(policy.purpose_of(sender).map(|own| &*own.0)).unwrap_or(UNNAMED);
     let payload = &read(&args.payload)?;
     let request = Request { destination, sender, purpose, method: "POST", path: &args.path, payload, at: now() };
     let key = vault::existing_key(&args.cluster, catalog)?.map_or_else(vault::random, Ok);
