@@ -1,5 +1,7 @@
 //! The outbound gateway on real sockets. The test plays the clients and, with TLS, the destination.
 
+mod spending;
+
 use crate::program::Background;
 use crate::running::{Running, certificate, tls};
 use host::ReservedPort;

@@ -10,6 +10,7 @@
 //!
 //! Chunks are by far the most numerous, so only those that a selected transmission may contain are sorted.
 
+use super::missing::Missing;
 use super::sorter::Sorter;
 use super::summary::{Charge, Transmission};
 use super::{Ledger, failure};
@@ -18,7 +19,7 @@ use contract::Wall;
 use edge_protocol::cursor::Cursor;
 use edge_protocol::message::Scan;
 use outbound::evidence::{Declaration, Evidence, Job, Piece};
-use outbound::message::Outcome;
+use outbound::message::{Outcome, Tally};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 use std::io::IsTerminal;
@@ -34,6 +35,8 @@ pub(super) struct History {
     findings: Findings,
     /// The times of the first and the last of them.
     pub(super) span: Option<[Wall; 2]>,
+    /// What the whole ledger lacks. Lost evidence has no time, so any selection may lack it.
+    pub(super) missing: Missing,
 }
 
 #[derive(Serialize, Deserialize)]
@@ -59,11 +62,17 @@ struct Pieces<W> {
     sorter: Sorter<Piece>,
     wanted: W,
     wanted_chunks: ChunkFilter,
+    missing: Missing,
 }
 
 impl<W: Fn(u64, Wall) -> bool> Pieces<W> {
     fn new(wanted: W) -> Self {
-        Pieces { sorter: Sorter::new(), wanted, wanted_chunks: ChunkFilter(vec![0; FILTER_BYTES]) }
+        Pieces {
+            sorter: Sorter::new(),
+            wanted,
+            wanted_chunks: ChunkFilter(vec![0; FILTER_BYTES]),
+            missing: Missing::default(),
+        }
     }
 
     fn add(&mut self, entry: u64, piece: &Piece) -> Result<(), Failure> {
@@ -80,19 +89,35 @@ impl<W: Fn(u64, Wall) -> bool> Pieces<W> {
 
 /// Reads the whole ledger, and keeps the transmissions whose id and time are `wanted`.
 pub(super) async fn read(ledger: &Ledger, wanted: impl Fn(u64, Wall) -> bool) -> Result<History, Failure> {
-    let mut pieces = Pieces::new(wanted);
+    read_against(ledger, None, wanted).await
+}
+
+/// Like [`read`], and also counts the transmissions of the purse's `tally` that the ledger lacks.
+pub(super) async fn read_against(
+    ledger: &Ledger,
+    tally: Option<Tally>,
+    wanted: impl Fn(u64, Wall) -> bool,
+) -> Result<History, Failure> {
+    let mut pieces = Pieces { missing: Missing::new(tally), ..Pieces::new(wanted) };
     let mut next = Some(1);
     let mut cursor = Cursor::START;
     while let Some(from) = next {
-        let page = ledger.ask(Scan { from, limit: u64::MAX }).await?;
+        let page = ledger.ask(Scan { from, limit: u64::MAX }).await.map_err(|silent| {
+            let remedy = "look for a stopped primary or a damaged ledger in the gateway's log, or in `cluster status`";
+            failure(silent.code, format!("the ledger cannot be read from LSN {from} on: {}", silent.error), remedy)
+        })?;
         if cursor != Cursor::START && !cursor.matches(&ledger.ask(cursor.probe()).await?) {
             return Err(failure(3, "the ledger was replaced while it was being read", "run the command again"));
         }
         if let Some((lsn, record)) = page.rows.last() {
             cursor = cursor.after(*lsn, record);
         }
-        for (entry, piece) in page.rows.iter().filter_map(|(entry, record)| Some((*entry, Piece::read(record)?))) {
-            pieces.add(entry, &piece)?;
+        for (lsn, record) in &page.rows {
+            let piece = Piece::read(record);
+            pieces.missing.see_record(*lsn, record, piece.is_some());
+            if let Some(piece) = piece {
+                pieces.add(*lsn, &piece)?;
+            }
         }
         next = page.next;
         if std::io::stderr().is_terminal() {
@@ -104,10 +129,11 @@ pub(super) async fn read(ledger: &Ledger, wanted: impl Fn(u64, Wall) -> bool) ->
 
 impl History {
     fn join(pieces: Pieces<impl Fn(u64, Wall) -> bool>) -> Result<History, Failure> {
-        let mut history = History { findings: Findings(Sorter::new()), span: None };
+        let mut history = History { findings: Findings(Sorter::new()), span: None, missing: pieces.missing };
         let mut chunks = Chunks { wanted: pieces.wanted_chunks, recent: BTreeMap::new(), sorter: Sorter::new() };
         let mut jobs = Sorter::new();
         let mut complete = |joined: Transmission| {
+            history.missing.see_transmission(&joined);
             if !joined.is_declared {
                 return Ok(());
             }

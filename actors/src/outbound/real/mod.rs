@@ -7,10 +7,12 @@
 //! ```
 
 mod check;
+mod cluster_file;
 mod coding;
 mod gateway;
 mod headers;
 mod history;
+mod missing;
 mod page;
 mod permits;
 mod proxy;
@@ -50,7 +52,7 @@ const UNNAMED: &str = "unnamed";
 
 #[derive(Subcommand)]
 enum Command {
-    /// Runs the gateway until SIGTERM or Ctrl-C. Writes the cluster file if there is none.
+    /// Runs the gateway until SIGTERM or Ctrl-C. Writes the cluster file of a new gateway.
     #[command(after_help = "Examples:
   stormproof outbound serve --policy policy.toml
   OPENAI_BASE_URL=http://127.0.0.1:8787/openai/v1 your-tool")]

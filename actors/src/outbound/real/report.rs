@@ -1,5 +1,6 @@
 //! `stormproof outbound report`: the evidence as a table, as CSV, as JSON or as a page.
 
+use super::missing::Missing;
 use super::page::Page;
 use super::sorter::Sorter;
 use super::summary::{Sum, Transmission, currency, money, size};
@@ -10,7 +11,7 @@ use component::Question;
 use contract::{Duration, Wall};
 use edge_protocol::message::Locate;
 use outbound::cost::{Account, Amount};
-use outbound::message::{Backlog, Balances};
+use outbound::message::{Backlog, Balances, Count};
 use serde_json::{Value, json};
 use std::collections::BTreeMap;
 use std::io::Write;
@@ -97,8 +98,10 @@ pub(super) struct Report {
     pub(super) budgets: Vec<(Account, Amount)>,
     /// Where the evidence is.
     pub(super) source: String,
-    /// Warnings about evidence or budgets that may be missing.
+    /// Warnings about evidence or budgets that are or may be missing.
     pub(super) gaps: Vec<String>,
+    /// The evidence that is lost, which `gaps` also names.
+    missing: Missing,
 }
 
 /// The rows of a report, in order. There can be one for each transmission, so they wait on disk.
@@ -156,9 +159,15 @@ pub(super) async fn run(args: &Arguments) -> Result<ExitCode, Failure> {
     }
     let cluster = args.common.read_cluster()?;
     let ledger = Ledger::new(&cluster, &args.common)?;
+    let purse = || Ok::<_, Failure>(Client::new(&cluster.role("purse")?));
+    // What the purse has counted by now is in the ledger once no node holds evidence any more.
+    let tally = ask_status(purse()?, Count, ledger.deadline).await;
     let mut gaps = gaps(&cluster, &ledger).await?;
-    let history = history::read(&ledger, |_, at| args.since.is_none_or(|since| since <= at)).await?;
-    let budgets = ask_status(Client::new(&cluster.role("purse")?), Balances, ledger.deadline).await;
+    let due = tally.ok().flatten().filter(|_| gaps.is_empty());
+    let mut history = history::read_against(&ledger, due, |_, at| args.since.is_none_or(|since| since <= at)).await?;
+    let missing = std::mem::take(&mut history.missing);
+    gaps.extend(missing.sentences());
+    let budgets = ask_status(purse()?, Balances, ledger.deadline).await;
     let budgets = budgets.inspect_err(|_| gaps.push("the purse did not answer, so budgets are missing".to_owned()));
     let mut page = args.page.as_ref().map(|path| (path, Page::new(history.span)));
     let mut rows = Rows::new(args.by);
@@ -175,19 +184,21 @@ pub(super) async fn run(args: &Arguments) -> Result<ExitCode, Failure> {
     })?;
     rows.close()?;
     let source = format!("{records} records in {}", ledger.place());
-    let report = Report { total, budgets: budgets.unwrap_or_default(), source, gaps };
+    let report = Report { total, budgets: budgets.unwrap_or_default(), source, gaps, missing };
     if let Some((path, page)) = page {
         write(path, &page.render(&report))?;
     }
     if args.common.is_json() {
         print_json(rows, &report)?;
     } else if args.csv {
-        print_csv(rows)?;
+        print_csv(rows, &report)?;
     } else {
         print_table(rows, &report)?;
     }
     if !args.common.is_json() {
-        for gap in &report.gaps {
+        // A table has the losses in it. Nobody may look at a CSV file before using it.
+        let printed = if args.csv { Vec::new() } else { report.missing.sentences() };
+        for gap in report.gaps.iter().filter(|gap| !printed.contains(gap)) {
             eprintln!("note: {gap}");
         }
     }
@@ -298,6 +309,9 @@ fn print_table(mut rows: Rows, report: &Report) -> Result<(), Failure> {
         output::say(format!("budget {}: {}", budget.name, budget.text));
     }
     output::say(format!("evidence: {}", report.source));
+    for loss in report.missing.sentences() {
+        output::say(format!("missing: {loss}"));
+    }
     Ok(())
 }
 
@@ -325,10 +339,17 @@ fn numbers(sum: &Sum) -> [(&'static str, Value); 18] {
     ]
 }
 
-fn print_csv(rows: Rows) -> Result<(), Failure> {
+fn print_csv(rows: Rows, report: &Report) -> Result<(), Failure> {
     let by = rows.by;
     output::say(format!("{},{}", by.name(), numbers(&Sum::default()).map(|(name, _)| name).join(",")));
-    rows.print(|key, sum| csv_line(by, key, sum))
+    rows.print(|key, sum| csv_line(by, key, sum))?;
+    // The file must not pass for complete without its notes. Zeros change no sum.
+    let cells =
+        numbers(&Sum::default()).map(|(name, _)| if name == "accuracy" { "\"missing\"" } else { "0" }).join(",");
+    for loss in report.missing.sentences() {
+        output::say(format!("\"missing: {loss}\",{cells}"));
+    }
+    Ok(())
 }
 
 fn csv_line(by: By, key: &str, sum: &Sum) -> String {
@@ -353,7 +374,11 @@ fn needs_apostrophe(name: &str) -> bool {
 fn print_json(rows: Rows, report: &Report) -> Result<(), Failure> {
     let name = rows.by.name();
     let budgets: Value = budgets(report).iter().map(|it| json!({ "name": it.name, "used": it.share })).collect();
-    print(&format!(r#"{{"budgets":{budgets},"gaps":{},"rows":["#, json!(report.gaps)));
+    print(&format!(
+        r#"{{"budgets":{budgets},"gaps":{},"missing":{},"rows":["#,
+        json!(report.gaps),
+        report.missing.json()
+    ));
     let mut separator = "";
     rows.print(|key, sum| {
         let row = Value::from_iter(numbers(sum).into_iter().chain([(&*name, json!(key))]));

@@ -1,11 +1,12 @@
 //! `stormproof outbound serve`: starts the nodes, accepts connections, reloads the policy, and stops in order.
 
+use super::cluster_file::Search;
 use super::gateway::Gateway;
 use super::permits::Permits;
 use super::proxy::Connector;
 use super::vault::Vault;
 use super::write_timeout::WriteTimeout;
-use super::{PolicyFile, failure, headers, now, write};
+use super::{PolicyFile, failure, headers, now};
 use client::cli::{Failure, USAGE};
 use contract::NodeId;
 use hyper::header::{CONNECTION, HeaderValue};
@@ -26,8 +27,6 @@ use tokio::signal::unix::{SignalKind, signal};
 use tokio::sync::{OwnedSemaphorePermit, Semaphore, watch};
 use tokio::time::{interval, sleep};
 
-/// The cluster file of a gateway that has none.
-const CLUSTER: &str = include_str!("cluster.toml");
 /// Connections at a time; more wait. Each may need a second socket, and the nodes must still be able to open
 /// their files under the usual limit of 1,024.
 const CONNECTIONS: usize = 400;
@@ -50,9 +49,9 @@ pub(super) struct Arguments {
     /// Where clients connect, with plain HTTP.
     #[arg(long, value_name = "IP:PORT", default_value = "127.0.0.1:8787")]
     listen: SocketAddr,
-    /// The cluster file.
-    #[arg(long, value_name = "FILE", env = "STORMPROOF_CLUSTER", default_value = "cluster.toml")]
-    cluster: PathBuf,
+    /// The cluster file; by default, cluster.toml in the working directory or beside the policy.
+    #[arg(long, value_name = "FILE", env = "STORMPROOF_CLUSTER")]
+    cluster: Option<PathBuf>,
     /// The nodes that run in this process, with exactly one boundary among them; by default, all.
     #[arg(long, value_name = "NODE,...", value_delimiter = ',')]
     nodes: Vec<String>,
@@ -79,11 +78,12 @@ pub(super) fn run(args: &Arguments, catalog: &Catalog) -> Result<ExitCode, Failu
     let runtime = tokio::runtime::Runtime::new().map_err(|error| unable(error.to_string()))?;
     let listener = runtime.block_on(TcpListener::bind(args.listen));
     let listener = listener.map_err(|error| unable(host::node::cannot_listen(args.listen, &error)))?;
-    let (cluster, nodes) = cluster(args, catalog, Arc::clone(&permits))?;
+    let (cluster, nodes) = cluster(args, policy.borrow().version, catalog, Arc::clone(&permits))?;
     let vault = Vault::open(&cluster.data).map_err(|error| unable(error.to_string()))?;
     let gateway = Gateway::new(policy.subscribe(), permits, vault, Connector::from_environment());
     let gateway = gateway.map_err(|error| unable(format!("{error}: install ca-certificates, or set SSL_CERT_FILE")))?;
     let nodes = Embedded::launch_nodes(cluster, &nodes, catalog).map_err(|error| ended(error.into()))?;
+    nodes.record_disks();
     let served = runtime.block_on(serve(args, listener, Arc::new(gateway), &policy, dead_rules, &nodes));
     served.map_err(|error| unable(error.to_string()))?;
     // Requests that are still open report their outcomes as they are dropped.
@@ -115,19 +115,25 @@ fn warn_of(dead_rules: &[PolicyError], path: &Path) {
 }
 
 /// The cluster, with the gateway attached to its boundary, and the nodes to run.
-fn cluster(args: &Arguments, catalog: &Catalog, permits: Arc<Permits>) -> Result<(Cluster, Vec<String>), Failure> {
-    if !args.cluster.exists() && args.nodes.is_empty() {
-        write(&args.cluster, CLUSTER)?;
-        tracing::info!("wrote {}: this gateway starts with an empty ledger and full budgets", args.cluster.display());
+fn cluster(
+    args: &Arguments,
+    policy_version: u64,
+    catalog: &Catalog,
+    permits: Arc<Permits>,
+) -> Result<(Cluster, Vec<String>), Failure> {
+    let may_create = args.nodes.is_empty();
+    let search = Search { named: args.cluster.as_deref(), policy: &args.policy, policy_version, may_create };
+    let (path, mut cluster) = search.load(catalog)?;
+    if !cluster.data.exists() {
+        tracing::info!("{} is new: the nodes in it start without evidence or spending", cluster.data.display());
     }
-    let mut cluster = Cluster::load(&args.cluster, catalog).map_err(|error| failure(USAGE, error, ""))?;
     let named: Result<Vec<usize>, _> = args.nodes.iter().map(|name| cluster.index_of(name)).collect();
     let named = named.map_err(|why| failure(USAGE, why, ""))?;
     let nodes: Vec<usize> = (0..cluster.nodes.len()).filter(|node| named.is_empty() || named.contains(node)).collect();
     let boundaries = nodes.iter().filter(|node| cluster.plan.nodes[**node].role == "boundary");
     let [boundary] = boundaries.flat_map(|node| cluster.plan.on_node(NodeId(*node as u32))).collect::<Vec<_>>()[..]
     else {
-        let error = format!("a gateway runs exactly one boundary node of {}", args.cluster.display());
+        let error = format!("a gateway runs exactly one boundary node of {}", path.display());
         return Err(failure(
             USAGE,
             error,

@@ -15,6 +15,8 @@ pub(super) struct Transmission {
     pub(super) declaration: Box<Declaration>,
     /// Whether the declaration has arrived. Custody keeps no order, so the outcome may come first.
     pub(super) is_declared: bool,
+    /// Whether it has the record that precedes a release.
+    pub(super) was_released: bool,
     pub(super) outcome: Option<Outcome>,
     /// The log sequence numbers of its records.
     pub(super) entries: Vec<u64>,
@@ -70,6 +72,7 @@ impl Transmission {
             Evidence::Leaves(declaration) => {
                 self.declaration = declaration;
                 self.is_declared = true;
+                self.was_released = true;
                 self.uninspected = details.uninspected;
                 self.has_allowance = details.is_rough;
             }
@@ -95,9 +98,10 @@ impl Transmission {
             (u128::from(self.declaration.most.bytes) * u128::from(sampled_new) / u128::from(sampled.max(1))) as u64;
     }
 
-    /// Replaces the reservation by the cost of the job that this transmission started.
+    /// Replaces the reservation by the cost of the job that this transmission started. Only the start shows a discount.
     pub(super) fn charge_job(&mut self, charge: Charge) {
-        self.charge = Some(Charge { cost: Amount { bytes: self.declaration.most.bytes, ..charge.cost }, ..charge });
+        let is_rough = charge.is_rough || self.charge.is_some_and(|start| start.is_rough);
+        self.charge = Some(Charge { cost: Amount { bytes: self.declaration.most.bytes, ..charge.cost }, is_rough });
     }
 
     pub(super) fn cost(&self) -> Amount {

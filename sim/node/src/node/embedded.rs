@@ -21,6 +21,7 @@ pub struct Embedded {
     stop: watch::Sender<bool>,
     thread: Option<JoinHandle<Result<ExitStatus, StartError>>>,
     monitors: Vec<Arc<Monitor>>,
+    cluster: Arc<Cluster>,
 }
 
 impl Embedded {
@@ -52,11 +53,13 @@ impl Embedded {
         let stop = watch::Sender::new(false);
         let nodes = nodes.iter().copied().zip(monitors.clone()).collect();
         let for_thread = stop.clone();
+        let cluster = Arc::new(cluster);
+        let shared = Arc::clone(&cluster);
         let thread = std::thread::Builder::new()
             .name("nodes".to_owned())
-            .spawn(move || actix::System::new().block_on(run_together(Arc::new(cluster), nodes, for_thread)));
+            .spawn(move || actix::System::new().block_on(run_together(shared, nodes, for_thread)));
         let thread = thread.map_err(|error| StartError::System(format!("cannot start a thread: {error}")))?;
-        let mut embedded = Embedded { stop, thread: Some(thread), monitors };
+        let mut embedded = Embedded { stop, thread: Some(thread), monitors, cluster };
         let started = Instant::now();
         while !embedded.is_ready() {
             if embedded.has_ended() {
@@ -71,6 +74,12 @@ impl Embedded {
             std::thread::sleep(POLL_EVERY);
         }
         Ok(embedded)
+    }
+
+    /// Notes the nodes' disks beside the data directory, as `cluster up` does. A later start then refuses an empty
+    /// directory, or an older copy.
+    pub fn record_disks(&self) {
+        super::identity::last_run::record(&self.cluster);
     }
 
     /// Whether all nodes are ready.
