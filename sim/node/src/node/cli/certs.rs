@@ -15,11 +15,11 @@ pub const ABOUT: &str = "Makes development certificates for the nodes and client
 const AFTER: &str = "Examples:
   stormproof certs
   stormproof certs secure.toml --client shop=edge --client deployer=rcs,rls
-The certificates go into the folder that the cluster file names with tls = \"FOLDER\". Programs use the certificate
-`client`, which has access to every role, unless STORMPROOF_IDENTITY names another one.
+The certificates go into the folder that the cluster file names with tls = \"FOLDER\". Programs use
+the certificate `client`, which has access to every role, unless STORMPROOF_IDENTITY names another.
 
-To renew them, stop the cluster, move that folder away, run this command, and start the cluster. The book's chapter
-\"Secure a cluster\" shows how to do it without an outage.";
+To renew them, stop the cluster, move that folder away, run this command, and start the cluster.
+The book's chapter \"Secure a cluster\" shows how to do it without an outage.";
 
 #[derive(Parser)]
 #[command(bin_name = "stormproof certs", about = ABOUT, max_term_width = 110, after_help = AFTER)]
