@@ -58,7 +58,11 @@ fn a_session() {
                   saved files  none\nsnapshots    before\nexit 0";
     here.expect("status w", status);
     let restored = here.run("restore before w");
-    assert!(restored.starts_with("restored before, of 20") && restored.ends_with(": 2 files\nexit 0"), "{restored}");
+    assert!(
+        restored.starts_with("restored before, of 20")
+            && restored.ends_with(": 2 files\nwhat it replaced is in the snapshot replaced-1\nexit 0"),
+        "{restored}"
+    );
     let verified = here.run("verify w");
     assert!(
         verified.starts_with("ledger                   sound    2 events, 208 bytes\nsnapshot before          sound"),

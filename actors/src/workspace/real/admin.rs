@@ -14,6 +14,7 @@ use ::workspace::snapshot::manifest::Manifest;
 use ::workspace::snapshot::{self, restore};
 use ::workspace::{Error, Step, Turn, atomic, date};
 use component::shared::Tried;
+use contract::DiskError;
 use contract::disk::Storage;
 use serde::Serialize;
 use std::path::Path;
@@ -199,25 +200,46 @@ impl Workspace {
             })?,
             removed => removed??,
         }
-        // A directory stays if it has somebody else's files.
+        self.remove_folder_of(id);
+        Ok(())
+    }
+
+    /// A directory stays if it has somebody else's files.
+    fn remove_folder_of(&self, id: &str) {
         let folder = self.sessions.paths.snapshot(id);
         if let Ok(mut machine) = self.sessions.open() {
             let _ = machine.rmdir(&format!("{folder}/state"));
             let _ = machine.rmdir(&folder);
         }
-        Ok(())
     }
 
-    /// Restores the ledger and the saved files from a snapshot; event numbers and versions go back with them.
+    /// Restores the ledger and the saved files from a snapshot; event numbers and versions go back with them. What it
+    /// replaces is kept as the snapshot `replaced-N`.
     ///
     /// # Errors
-    /// If the snapshot is missing or damaged, nothing was changed. If the disk refuses half-way, the next opening
-    /// finishes the restore, and nothing can be changed before that.
+    /// If the snapshot is missing or damaged, or the copies do not fit, nothing was changed. If the disk refuses half-way,
+    /// the next opening finishes the restore, and nothing can be changed before that.
     pub fn restore(&self, id: &str) -> Result<Manifest, Error> {
+        self.restore_and_keep(id).map(|(manifest, _)| manifest)
+    }
+
+    /// Like [`Workspace::restore`], and also returns the snapshot that keeps what was replaced.
+    pub(super) fn restore_and_keep(&self, id: &str) -> Result<(Manifest, Option<String>), Error> {
         self.under_all_locks(|turn, locker| {
-            let manifest = restore::restore(turn, &locker.paths, id)?;
-            self.clear_projection();
-            Ok(manifest)
+            let paths = &locker.paths;
+            let kept = restore::keep_replaced(turn, paths, id, TOOL)?;
+            let restored = restore::restore(turn, paths, id).tried()?;
+            if restored.is_ok() {
+                self.clear_projection();
+            } else if let Some(kept) = &kept
+                && matches!(&restored, Err(Error::Disk(failed)) if failed.error == DiskError::NoSpace)
+                && !restore::is_unfinished(turn, paths)?
+                && snapshot::remove(turn, paths, kept).tried()?.is_ok()
+            {
+                // Nothing was replaced, and the copy would keep the disk full.
+                self.remove_folder_of(kept);
+            }
+            Ok((restored?, kept))
         })
     }
 

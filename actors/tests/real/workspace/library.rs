@@ -106,7 +106,7 @@ fn nothing_is_left_in_the_temporary_folder_when_a_program_ends() {
 }
 
 #[test]
-fn a_restore_brings_back_what_the_snapshot_had_and_nothing_else() {
+fn a_restore_brings_back_what_the_snapshot_had_and_keeps_what_it_replaces() {
     let scratch = Scratch::new();
     let workspace = Workspace::init(&scratch.workspace()).unwrap();
     workspace.append(&[event("a")]).unwrap();
@@ -127,8 +127,14 @@ fn a_restore_brings_back_what_the_snapshot_had_and_nothing_else() {
     let projected = workspace.project().unwrap();
     assert_eq!((projected.events, projected.added), (2, 2));
     workspace.remove_snapshot(&id).unwrap();
-    assert_eq!(workspace.snapshots(), Ok(Vec::new()));
     assert_eq!(workspace.restore(&id).err(), Some(Error::SnapshotUnknown(id)));
+    assert_eq!(workspace.snapshots().unwrap(), ["replaced-1"]);
+
+    workspace.restore("replaced-1").unwrap();
+    assert_eq!(keys(&workspace), ["a", "b", "c"]);
+    assert_eq!(["kept", "later"].map(|name| workspace.load(name).unwrap().unwrap().data), [2, 3]);
+    workspace.restore("replaced-2").unwrap();
+    assert_eq!(keys(&workspace), ["a", "d"]);
 }
 
 #[test]
@@ -460,6 +466,6 @@ fn snapshots_and_saved_files_can_be_on_another_disk() {
         workspace.save("totals", &2.into()).unwrap();
         workspace.restore("s").unwrap();
         assert_eq!(workspace.load("totals").unwrap().unwrap().data, 1);
-        assert_eq!(disk.data_dir().read_dir().unwrap().count(), 1);
+        assert_eq!(disk.data_dir().read_dir().unwrap().count(), if folder == "state" { 1 } else { 2 });
     }
 }

@@ -5,13 +5,16 @@
 //! restore first ([`finish`]). Repeating a restore is harmless: each file is replaced as a whole by its copy.
 
 use super::manifest::{Entry, Manifest};
-use super::{sources, verify};
+use super::{sources, take, verify};
+use crate::format::{self, Status};
 use crate::paths::Paths;
-use crate::{Error, Step, Turn, atomic};
+use crate::{Error, Step, Turn, atomic, ledger};
 use component::shared::Tried;
 use contract::DiskError;
 use serde_json::{Value, json};
 
+/// Begins the names of the snapshots that keep what a restore has replaced.
+const REPLACED: &str = "replaced-";
 /// The longest valid intent, in bytes.
 const INTENT_BYTES_MAX: u64 = 4_096;
 
@@ -39,6 +42,31 @@ pub fn restore(turn: &mut Turn<'_>, paths: &Paths, id: &str) -> Step<Manifest> {
     }
     put_back(turn, paths, &manifest, &copies, follows_attempt)?;
     Ok(manifest)
+}
+
+/// Takes the snapshot `replaced-N` of all that a restore of `id` would replace, and returns its name. The files are copied
+/// as they are, even if they are damaged. The caller holds the locks of [`super::domains`].
+///
+/// `None` during an unfinished restore, which has kept them already.
+///
+/// # Errors
+/// If snapshot `id` is missing or damaged, or the disk refuses. Nothing was changed.
+pub fn keep_replaced(turn: &mut Turn<'_>, paths: &Paths, id: &str, tool: &str) -> Step<Option<String>> {
+    if is_unfinished(turn, paths)? {
+        return Ok(None);
+    }
+    verify(turn, paths, id)?;
+    // An interrupted repair may have the last batch in a file that no snapshot copies.
+    if format::status(turn, paths).tried()? == Ok(Status::Ready)
+        && let Ok(tail) = ledger::catch_up(turn, paths, None).tried()?
+    {
+        ledger::forget(turn, &tail)?;
+    }
+    let taken = turn.list(&paths.snapshots)?;
+    let last = taken.iter().filter_map(|name| name.strip_prefix(REPLACED)?.parse::<u32>().ok()).max();
+    let name = format!("{REPLACED}{}", last.map_or(1, |last| u64::from(last) + 1));
+    take(turn, paths, &name, tool)?;
+    Ok(Some(name))
 }
 
 /// Makes sure that [`finish`] finds the snapshot after a power loss. Its creator may have died before the manifest's name

@@ -84,7 +84,7 @@ The lock is held until the command and all processes that it started have ended.
   stormproof workspace snapshot accounts --list
   stormproof workspace snapshot accounts --remove before-upgrade")]
     Snapshot(SnapshotArgs),
-    /// Restores the ledger and the saved files from a snapshot. Everything newer is lost.
+    /// Restores the ledger and the saved files from a snapshot. What it replaces is kept as the snapshot `replaced-N`.
     #[command(after_help = "Examples:\n  stormproof workspace restore before-upgrade accounts")]
     Restore(RestoreArgs),
     /// Migrates a workspace from an older format, after taking a snapshot.
@@ -347,13 +347,14 @@ fn snapshot(args: &SnapshotArgs) -> Result<Outcome, Error> {
 
 fn restore(args: &RestoreArgs) -> Result<Outcome, Error> {
     let workspace = Workspace::open_to_restore(&args.common.dir, args.common.options())?;
-    let manifest = workspace.restore(&args.snapshot).inspect_err(|_| {
+    let (manifest, kept) = workspace.restore_and_keep(&args.snapshot).inspect_err(|_| {
         if workspace.sessions.look(::workspace::snapshot::restore::is_unfinished) == Ok(true) {
             client::cli::warn("a restore has begun, and the next command will finish it", args.common.how.json);
         }
     })?;
     let text = format!("restored {}, of {}: {} files", args.snapshot, manifest.created_at, manifest.files.len());
-    Outcome::of(text, json!({ "restored": args.snapshot, "manifest": manifest }))
+    let undo = kept.as_ref().map_or(String::new(), |kept| format!("\nwhat it replaced is in the snapshot {kept}"));
+    Outcome::of(text + &undo, json!({ "restored": args.snapshot, "manifest": manifest, "kept": kept }))
 }
 
 fn migrate(common: &Common) -> Result<Outcome, Error> {
