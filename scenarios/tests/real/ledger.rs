@@ -9,7 +9,7 @@ use std::process::Stdio;
 use std::time::{Duration, Instant};
 
 const NODES: &[&str] = &["edge-0", "primary-0"];
-const SETTINGS: &str = "[settings.edge]\ndown = '0s'\ndrain_every = '50ms'\nsubmit_first = '100ms'\n";
+const SETTINGS: &str = "[settings.edge]\ndrain_every = '50ms'\nsubmit_first = '100ms'\n";
 /// An outage has this many kills of the edge, and the delivery after it as many of either node.
 const KILLS: usize = 4;
 /// With fewer records, the time of a start is only noise.
@@ -154,4 +154,15 @@ fn processor_time(pid: u32) -> Duration {
     let threads = fs::read_dir(format!("/proc/{pid}/task")).unwrap();
     let counters = threads.filter_map(|thread| fs::read_to_string(thread.ok()?.path().join("schedstat")).ok());
     counters.map(|line| Duration::from_nanos(line.split(' ').next().unwrap().parse().unwrap())).sum()
+}
+
+#[test]
+fn a_real_edge_keeps_its_uplink_up_and_an_old_recording_keeps_its_settings() {
+    use stormproof::node::{Cluster, recordings};
+    let setup = Running::prepare("real-defaults", NODES, "");
+    let (file, catalog) = (setup.folder.join("cluster.toml"), scenarios::services());
+    let settings = |cluster: Cluster| ["down", "records_max"].map(|name| cluster.setting("edge", name).unwrap());
+    assert_eq!(settings(Cluster::load(&file, &catalog).unwrap()), [0, 1_000_000]);
+    let label = format!("edge-0/uplink\n{}", std::fs::read_to_string(&file).unwrap());
+    assert_eq!(settings(recordings::subject(&label, &catalog).unwrap().0), [1_000_000_000, 4_096]);
 }

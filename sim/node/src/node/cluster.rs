@@ -18,6 +18,7 @@
 //! rcs = "etcd://10.0.0.1:2379"
 //! ```
 
+use super::defaults::{self, Defaults};
 use super::section::{Section, Text, listed, suggestion};
 use super::{Catalog, Frontend, StartError, UnknownNode, settings};
 use contract::knobs::Knobs;
@@ -131,6 +132,15 @@ impl Cluster {
     /// # Errors
     /// The first error in it.
     pub fn parse(path: &Path, source: &str, catalog: &Catalog) -> Result<Cluster, FileError> {
+        Cluster::parse_with(path, source, catalog, defaults::real)
+    }
+
+    pub(crate) fn parse_with(
+        path: &Path,
+        source: &str,
+        catalog: &Catalog,
+        defaults: Defaults,
+    ) -> Result<Cluster, FileError> {
         let text = Text { path, source };
         let table = DeTable::parse(source).map_err(|error| {
             let message = error.message().lines().collect::<Vec<_>>().join(", ");
@@ -147,13 +157,13 @@ impl Cluster {
         let data = beside(file.string("data")?.unwrap_or(DATA));
         let tls = file.string("tls")?.map(beside);
         let (places, addresses) = read_nodes(&file, catalog)?;
-        let knobs = read_settings(&file, &places, catalog)?;
+        let knobs = read_settings(&file, &places, catalog, defaults)?;
         let populations: Vec<Population<'_>> = catalog
             .roles
             .iter()
             .filter_map(|role| {
                 let count = places.iter().filter(|(known, _)| *known == role.name).count();
-                let knobs = knobs.get(role.name).cloned().unwrap_or_else(|| Knobs::defaults(role.knobs));
+                let knobs = knobs.get(role.name).cloned().unwrap_or_else(|| Knobs::defaults(&defaults(role)));
                 (count > 0).then_some(Population { role, count, knobs })
             })
             .collect();
@@ -399,6 +409,7 @@ fn read_settings(
     file: &Section<'_>,
     places: &Members,
     catalog: &Catalog,
+    defaults: Defaults,
 ) -> Result<BTreeMap<&'static str, Knobs>, FileError> {
     let mut all = BTreeMap::new();
     let Some(section) = file.section("settings", "settings")? else { return Ok(all) };
@@ -407,8 +418,9 @@ fn read_settings(
     for role in roles {
         let Some(of_role) = section.section(role.name, role.name)? else { continue };
         of_role.only(&role.knobs.iter().map(|knob| knob.name).collect::<Vec<_>>())?;
-        let mut knobs = Knobs::defaults(role.knobs);
-        for knob in role.knobs {
+        let known = defaults(role);
+        let mut knobs = Knobs::defaults(&known);
+        for knob in &known {
             let Some(value) = of_role.table.get(knob.name) else { continue };
             let Some(read) = settings::read(knob, value.get_ref()) else {
                 let message = format!("invalid value for `{}` ({})", knob.name, knob.about);

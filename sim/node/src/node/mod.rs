@@ -22,6 +22,7 @@ pub mod certs;
 pub mod cli;
 #[doc(hidden)]
 pub mod cluster;
+mod defaults;
 mod directory;
 mod edges;
 mod embedded;

@@ -6,7 +6,7 @@
 //! | `PROCESS-START.marks` | its facts as JSON lines, with the time of day, for `judge` |
 
 use super::cluster::{Cluster, Node};
-use super::{Catalog, folder};
+use super::{Catalog, defaults, folder};
 use contract::{Mark, Observed, Time};
 use host::{LocalProcess, MarkSink};
 use std::fs::File;
@@ -35,8 +35,8 @@ pub fn now() -> Time {
 /// If this program does not have that process.
 pub fn subject(label: &str, catalog: &Catalog) -> Result<(Cluster, usize), String> {
     let (name, source) = label.split_once('\n').unwrap_or_default();
-    let cluster =
-        Cluster::parse(Path::new("the recorded cluster file"), source, catalog).map_err(|error| error.to_string())?;
+    let path = Path::new("the recorded cluster file");
+    let cluster = Cluster::parse_with(path, source, catalog, defaults::declared).map_err(|error| error.to_string())?;
     let process = cluster.plan.processes.iter().position(|process| process.name == name);
     Ok((cluster, process.ok_or_else(|| format!("this program has no process `{name}`: use the one that recorded it"))?))
 }
@@ -50,6 +50,7 @@ pub(crate) fn begin(cluster: &Cluster, node: &Node, processes: &mut [LocalProces
     // Only what makes the plan: the URL of an engine may hold a password.
     let mut file: toml::Table = cluster.source.parse().map_err(io::Error::other)?;
     file.retain(|key, _| ["name", "nodes", "settings"].contains(&key));
+    defaults::spell_out(cluster, &mut file);
     for process in processes {
         let name = &cluster.plan.processes[process.id.0 as usize].name;
         let stem = folder.join(format!("{}-{}", name.rsplit('/').next().unwrap_or(name), process.incarnation));
