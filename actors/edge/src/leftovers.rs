@@ -2,6 +2,7 @@
 //!
 //! A boot would remove them, after it has read their records as duplicates. But until then they could fill a small disk for good.
 
+use crate::receipts;
 use contract::{Disk, DiskError};
 use log::Name;
 
@@ -15,11 +16,15 @@ impl Leftovers {
 
     /// Removes a closed file, or remembers it for [`Leftovers::retry`].
     pub fn unlink(&mut self, name: Name, disk: &mut Disk<'_>) -> Result<(), DiskError> {
-        disk.unlink(&name.to_string()).inspect_err(|_| self.0.push(name))
+        remove(name, disk).inspect_err(|_| self.0.push(name))
     }
 
     /// Removes the files that have stayed. A failed unlink may have taken effect, so they can be missing.
     pub fn retry(&mut self, disk: &mut Disk<'_>) {
-        self.0.retain(|name| disk.unlink(&name.to_string()).is_err_and(|error| error != DiskError::NotFound));
+        self.0.retain(|name| remove(*name, disk).is_err_and(|error| error != DiskError::NotFound));
     }
+}
+
+fn remove(name: Name, disk: &mut Disk<'_>) -> Result<(), DiskError> {
+    if name.log == receipts::BACKLOG { receipts::remove(name, disk) } else { disk.unlink(&name.to_string()) }
 }

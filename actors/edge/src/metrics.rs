@@ -38,7 +38,16 @@ pub const METRICS: &[Role] = &[
             level("edge_refuses_writes", "it has reached `records_max`, or its disk fails", refuses_writes),
             count("edge_write_errors", "writes that the disk refused", &["edge.write_failed", "disk.full"]),
             count("edge_drain_errors", "deliveries that could not start because of the disk", &["edge.drain_refused"]),
-            count("edge_damaged", "damaged files, whose unreadable records are lost", &["edge.rot"]),
+            count(
+                "edge_damaged",
+                "damaged or missing files, whose unreadable records are lost",
+                &["edge.rot", "edge.file_missing"],
+            ),
+            level(
+                "edge_records_lost",
+                "records of damaged or missing backlog files that this start has found",
+                records_lost,
+            ),
             count("edge_torn_tails", "files whose last write was incomplete or damaged", &["edge.tail_repaired"]),
             count("edge_too_long", "records that were refused for their length", &["edge.record_too_long"]),
             count("edge_uplink_full", "submissions that were turned away at `uplink_queue`", &["uplink.full"]),
@@ -119,6 +128,14 @@ fn records_in(end: &'static str) -> Level {
             "custody.removed" => replace(place()?, 0),
             _ => return None,
         };
+        Some(total)
+    })
+}
+
+fn records_lost() -> Level {
+    let mut total = 0;
+    Box::new(move |mark| {
+        total += mark.number("lost").filter(|_| matches!(&*mark.kind, "edge.rot" | "edge.file_missing"))?;
         Some(total)
     })
 }

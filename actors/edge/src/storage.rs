@@ -164,8 +164,21 @@ impl Store {
 
 /// Syncs the seals that the previous process left unsynced in the files of a log. Recovery does not rely on this, but a
 /// power loss during it then has far fewer outcomes, so that `stormproof exhaust` can try them all.
-pub(crate) fn sync_seals(log: &'static str, disk: &mut Disk<'_>) {
-    sync_seals_of(&Names::new(0).find(log, disk).unwrap_or_default(), disk);
+///
+/// Returns the names in the directory. Stored simulations depend on the number and order of these disk calls, so callers
+/// reuse this listing.
+pub(crate) fn sync_seals(log: &str, disk: &mut Disk<'_>) -> Result<Vec<String>, DiskError> {
+    let listing = disk.list(DIRECTORY)?;
+    let number = |name: &str| match Vec::from_iter(name.split('-'))[..] {
+        [base, number, _, _, _, _] if base == log => number.parse::<u64>().ok(),
+        _ => None,
+    };
+    let mut files = Vec::from_iter(listing.iter().filter_map(|name| Some((number(name)?, name))));
+    files.sort_unstable();
+    for (_, file) in files {
+        sync_seal(file, disk);
+    }
+    Ok(listing)
 }
 
 /// Like [`sync_seals`], for files that are already listed.
@@ -176,7 +189,7 @@ pub(crate) fn sync_seals_of(files: &[Name], disk: &mut Disk<'_>) {
 }
 
 /// Like [`sync_seals`], for one file.
-pub(crate) fn sync_seal(path: &str, disk: &mut Disk<'_>) {
+fn sync_seal(path: &str, disk: &mut Disk<'_>) {
     if let Ok(file) = disk.open(path, Open::Write) {
         let _ = disk.sync(file);
         disk.close(file);

@@ -10,21 +10,22 @@
 //! Boot reads only the newest files, which have the records that clients may still retry. The others are read when
 //! their turn comes, when somebody asks where a record is, or before a record is turned away. Until then a retry is
 //! stored again, and the ledger drops the duplicate.
+//!
+//! Each file has a [receipt](receipts), so boot also knows of those that are missing.
 
 use super::drain::discard;
 use super::{Buffer, Config};
 use crate::leftovers::Leftovers;
 use crate::message::Record;
 use crate::places::Places;
+use crate::receipts::{self, Audit, BACKLOG};
 use crate::storage::{DIRECTORY, Store, create_sealed, split};
 use component::Ctx;
 use contract::mark::Meaning;
-use contract::{Disk, DiskError, limit, mark};
+use contract::{Disk, DiskError, Halt, limit, mark};
 use log::{Contents, Failure, Name, Names, Segment};
 use std::collections::{BTreeSet, VecDeque};
 
-/// The base name of the files, with the version of their format. `cluster restore` knows it too.
-pub(super) const LOG: &str = "backlog1.log";
 /// A segment is also full with this many records, so that the ids of a pass fit into one message.
 const SEGMENT_RECORDS: usize = 4_096;
 /// A backlog file, or a store at the start of a pass, holds at most this many segments.
@@ -61,6 +62,7 @@ impl Backlog {
     /// Reads the newest files, and reports the records of all. `staging` must be durable.
     pub(super) fn recover(
         mut names: Vec<Name>,
+        audit: &Audit,
         staging: &Store,
         places: &Places,
         ctx: &mut Ctx<'_, Buffer>,
@@ -78,7 +80,29 @@ impl Backlog {
             let file = backlog.load(name, &[staging], places, ctx)?;
             backlog.files.extend(file);
         }
+        backlog.settle_receipts(audit, ctx);
         Ok(backlog)
+    }
+
+    /// Reports the missing files. Their receipts stay until an operator puts the files back or gives them up.
+    fn settle_receipts(&mut self, audit: &Audit, ctx: &mut Ctx<'_, Buffer>) {
+        for &name in &audit.missing {
+            let receipt = receipts::path(name);
+            let missing = mark!("edge.file_missing", file = name.to_string(), lost = count(name), receipt = receipt);
+            ctx.mark(missing.with_meaning(Meaning::Damage));
+        }
+        let disk = &mut ctx.disk();
+        for &name in &audit.delivered {
+            // If this fails, each pass tries again.
+            let _ = self.leftovers.unlink(name, disk);
+        }
+        let all = self.unread.iter().copied().chain(self.files.iter().map(|file| file.name));
+        let uncovered = Vec::from_iter(all.filter(|name| !audit.covered.contains(&name.to_string())));
+        if !uncovered.is_empty() && disk.sync_dir(DIRECTORY).is_ok() {
+            for name in uncovered {
+                receipts::issue(name, disk);
+            }
+        }
     }
 
     /// Learns and reports the ids of a file, except those in `stores`. It removes a file that has no others.
@@ -90,9 +114,9 @@ impl Backlog {
         ctx: &mut Ctx<'_, Buffer>,
     ) -> Result<Option<BacklogFile>, DiskError> {
         let contents = read(name, &mut ctx.disk())?;
-        // The file was complete when it got its name, so a missing seal is damage and not a torn write.
-        if contents.lost.is_some() || contents.groups.last().is_none_or(|last| !last.entries.is_empty()) {
-            let rot = mark!("edge.rot", place = "backlog", kept_as = format!("{name}-damaged"));
+        if is_damaged(&contents) {
+            let lost = count(name).saturating_sub(contents.groups.iter().map(|group| group.entries.len()).sum());
+            let rot = mark!("edge.rot", place = "backlog", kept_as = format!("{name}-damaged"), lost = lost);
             ctx.mark(rot.with_meaning(Meaning::Damage));
             name.set_aside(&mut ctx.disk())?;
         }
@@ -184,9 +208,10 @@ impl Backlog {
         records.retain(|record| !self.ids.contains(&record.id));
         let file_bytes = (config.segment_bytes as usize).saturating_mul(FILE_SEGMENTS);
         for part in split(&records, file_bytes).flat_map(|part| part.chunks(FILE_SEGMENTS * SEGMENT_RECORDS)) {
-            let mut name = names.next(LOG);
+            let mut name = names.next(BACKLOG);
             name.first = END_ENTRY - part.len() as u64;
             create_sealed(name, part, &mut ctx.disk())?;
+            receipts::issue(name, &mut ctx.disk());
             config.places.stored(&name.to_string(), part, ctx);
             self.files.push_back(BacklogFile { name, records: part.len() });
             self.ids.extend(part.iter().map(|record| record.id));
@@ -274,6 +299,29 @@ impl Buffer {
             }
         }
     }
+}
+
+/// Reads all files of a stopped edge's backlog.
+///
+/// # Errors
+/// The first one that is damaged or missing.
+pub fn verify(disk: &mut Disk<'_>) -> Result<(), Halt> {
+    let files = Names::new(0).find(BACKLOG, disk)?;
+    if let Some(&name) = Audit::of(&files, disk)?.missing.first() {
+        let (records, receipt) = (count(name), receipts::path(name));
+        return Err(Halt::new(format!("{name} is missing, with {records} records; its receipt is {receipt}")));
+    }
+    for name in files {
+        if is_damaged(&read(name, disk).map_err(|error| Halt::new(format!("{name}: {error}")))?) {
+            return Err(Halt::new(format!("{name} is damaged")));
+        }
+    }
+    Ok(())
+}
+
+/// The file was complete when it got its name, so a missing seal is damage and not a torn write.
+fn is_damaged(contents: &Contents<Record>) -> bool {
+    contents.lost.is_some() || contents.groups.last().is_none_or(|last| !last.entries.is_empty())
 }
 
 /// The number of records that a file was written with.

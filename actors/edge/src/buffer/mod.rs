@@ -13,6 +13,8 @@ mod recovery;
 mod stranded;
 mod waiting;
 
+pub use backlog::verify;
+
 use crate::gate::Gate;
 use crate::message::{
     Commit, Cordon, CordonControl, Drain, ENVELOPE_BYTES, Ended, Ingest, Ingested, Locate, Located, Nudge, Place,

@@ -9,7 +9,7 @@ use super::upkeep::{SEAL_RECORDS, Unserved};
 use super::{Config, LOG, Ledger, PLACE};
 use crate::message::Record;
 use crate::planted::Defect;
-use crate::storage::{DIRECTORY, sync_seal};
+use crate::storage::sync_seals;
 use component::Ctx;
 use contract::mark::Meaning;
 use contract::{DiskError, Halt, Time, mark};
@@ -69,23 +69,9 @@ pub(super) fn remedy(lsn: u64, file: &str) -> String {
     )
 }
 
-/// Stored simulations depend on the number and order of these disk calls, so one listing serves both purposes, and a
-/// failed one is not repeated.
+/// Stored simulations depend on the number of disk calls, so a failed listing is not repeated.
 fn list_and_sync_seals(config: &Config, ctx: &mut Ctx<'_, Ledger>) -> Result<Vec<String>, DiskError> {
-    if config.planted.has(Defect::TrustsPageCache) {
-        return Ok(Vec::new());
-    }
-    let listing = ctx.disk().list(DIRECTORY)?;
-    let number = |name: &str| match Vec::from_iter(name.split('-'))[..] {
-        [LOG, number, _, _, _, _] => number.parse::<u64>().ok(),
-        _ => None,
-    };
-    let mut files = Vec::from_iter(listing.iter().filter_map(|name| Some((number(name)?, name))));
-    files.sort_unstable();
-    for (_, file) in files {
-        sync_seal(file, &mut ctx.disk());
-    }
-    Ok(listing)
+    if config.planted.has(Defect::TrustsPageCache) { Ok(Vec::new()) } else { sync_seals(LOG, &mut ctx.disk()) }
 }
 
 fn open_log(
@@ -119,9 +105,8 @@ fn report(ledger: &mut Ledger, ctx: &mut Ctx<'_, Ledger>) -> Result<(), Halt> {
     let mut unread = manifest.records();
     if let Some(first) = manifest.lost.first().map(|range| range.start).or(ledger.index.lost.first().copied()) {
         let records = manifest.end.lsn - unread + ledger.index.lost.len() as u64;
-        ctx.mark(
-            mark!("edge.ledger_records_damaged", records = records, first_lsn = first).with_meaning(Meaning::Damage),
-        );
+        let given_up = mark!("edge.ledger_records_damaged", records = records, first_lsn = first, settled = true);
+        ctx.mark(given_up.with_meaning(Meaning::Damage));
     }
     let mut ids = Vec::from_iter(ledger.index.lsn_of.keys().copied());
     // A short index is as cheap to read as the log, and the oracles then see what is really on the disk.

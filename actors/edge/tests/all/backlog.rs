@@ -3,8 +3,9 @@
 use crate::buffer::{A, config, plan};
 use crate::support::Rig;
 use contract::DiskError;
+use contract::disk::Storage;
 use edge::buffer::Config;
-use edge::message::{Ingested, Locate};
+use edge::message::{Commit, Ingested, Locate};
 use std::collections::BTreeSet;
 
 /// A pass has at most two segments from staging and two from the backlog.
@@ -139,4 +140,57 @@ fn a_start_only_counts_the_older_files_and_a_query_still_finds_their_records() {
     assert_eq!((located.total(), located.records[0].is_some()), (99, true));
     assert_eq!(deliver(&mut rig), Vec::from_iter(1..=99));
     rig.assert_unbroken();
+}
+
+#[test]
+fn a_missing_file_is_counted_wherever_it_was_even_after_an_upgrade() {
+    for (at, is_upgraded) in [0, 10, 23].into_iter().flat_map(|at| [(at, false), (at, true)]) {
+        let mut rig = rig();
+        rig.accept_up_to(49);
+        let files = |rig: &Rig, prefix: &str| {
+            let paths = rig.world.disk.paths().into_iter().filter(|path| path.starts_with(prefix));
+            let mut paths = Vec::from_iter(paths.map(str::to_owned));
+            paths.sort_by_key(|path| path.split('-').nth(1).unwrap().parse::<u64>().unwrap());
+            paths
+        };
+        if is_upgraded {
+            for receipt in files(&rig, "receipts1") {
+                rig.world.disk.unlink(&receipt).unwrap();
+            }
+            rig.boot().unwrap();
+        }
+        let backlog = files(&rig, "backlog1");
+        assert_eq!(backlog.len(), 24);
+        rig.world.disk.unlink(&backlog[at]).unwrap();
+        rig.boot().unwrap();
+        let missing = rig.world.marks.iter().filter(|mark| mark.kind == "edge.file_missing");
+        assert_eq!(Vec::from_iter(missing.map(|mark| mark.number("lost"))), [Some(2)]);
+        assert_eq!(deliver(&mut rig).len(), 47);
+    }
+}
+
+#[test]
+fn an_error_and_a_crash_at_every_effect_of_a_delivery_raise_no_alarm() {
+    let errors = [DiskError::Io, DiskError::NoSpace];
+    for (call, error) in
+        ["none", "rename", "sync_dir", "unlink"].into_iter().flat_map(|call| errors.map(|it| (call, it)))
+    {
+        for (cut, loses_power) in (0..12).flat_map(|cut| [(cut, false), (cut, true)]) {
+            let mut rig = rig();
+            rig.accept_up_to(5);
+            let page = rig.try_open(A).unwrap();
+            let (pass, ids) = rig.rest_of(A, page);
+            rig.world.disk.fail(call, "", 1, error);
+            rig.world.disk.fuel = Some(cut);
+            rig.ask(A, 99, Commit { pass, delivered: ids, failed: Vec::new() });
+            rig.world.disk.relieve();
+            if loses_power {
+                rig.power_loss();
+            }
+            rig.boot().unwrap();
+            deliver(&mut rig);
+            assert_eq!(rig.count("edge.file_missing"), 0, "{call}, {error}, cut {cut}");
+            assert!(rig.world.disk.paths().is_empty(), "{call}, {error}, cut {cut}");
+        }
+    }
 }

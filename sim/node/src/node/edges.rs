@@ -6,8 +6,8 @@
 use super::cluster::{Cluster, EDGE_PROTOCOL};
 use contract::Protocol;
 
-/// The names of the files that hold an edge's records begin with these.
-const RECORD_FILES: &[&str] = &["active.log-", "quarantine.log-", "staging.log-", "backlog1.log-"];
+/// The names of the files that hold an edge's records, and of their receipts, begin with these.
+const RECORD_FILES: &[&str] = &["active.log-", "quarantine.log-", "staging.log-", "backlog1.log-", "receipts1-"];
 
 pub(crate) fn is_edge(cluster: &Cluster, node: &str) -> bool {
     serves(cluster, node, EDGE_PROTOCOL)
