@@ -102,3 +102,8 @@ pub mod workspace {
     #[cfg(feature = "workspace-real")]
     pub mod real;
 }
+
+#[cfg(feature = "cli")]
+mod stores;
+#[cfg(feature = "cli")]
+pub use stores::STORES;

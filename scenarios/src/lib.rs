@@ -167,6 +167,7 @@ pub fn services() -> stormproof::node::Catalog {
         apart: &["workspace"],
         engines: Some(&engine::External),
         frontends: frontends::ALL,
+        stores: stormproof_systems::STORES,
     }
 }
 

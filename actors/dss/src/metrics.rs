@@ -12,7 +12,7 @@ pub const METRICS: &[Role] = &[
             count(
                 "dss_objects_damaged",
                 "reads of objects that the disk cannot return",
-                &["objects.damaged", "objects.unreadable"],
+                &["objects.damaged", "objects.file_damaged", "objects.unreadable"],
             ),
             count(
                 "dss_store_errors",

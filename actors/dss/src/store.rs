@@ -12,7 +12,7 @@ use crate::fact::Fact;
 use crate::objects::{Answer, Ask};
 use component::{Call, Ctx, Service};
 use contract::mark::Meaning;
-use contract::{Blob, DiskError, Duration, Halt, limit, mark};
+use contract::{Blob, Disk, DiskError, Duration, Halt, limit, mark};
 use log::{Failure, Name, Names, Reserve, Segment};
 use std::collections::{BTreeMap, VecDeque};
 use std::ops::Bound;
@@ -107,7 +107,7 @@ impl Service for Store {
         } else {
             let turn = self.new.len().min(limit!(ctx, TURN_FILES, 1));
             let names = self.new.drain(..turn).collect();
-            self.identify(names, ctx)?;
+            self.identify(names, true, ctx)?;
         }
         if !(self.new.is_empty() && self.waiting.is_empty()) {
             ctx.set_timer((), Duration::ZERO);
@@ -131,9 +131,13 @@ impl Store {
     }
 
     /// Reads the keys of these files.
-    fn identify(&mut self, names: Vec<Name>, ctx: &mut Ctx<'_, Self>) -> Result<(), Failure> {
+    fn identify(&mut self, names: Vec<Name>, is_first_look: bool, ctx: &mut Ctx<'_, Self>) -> Result<(), Failure> {
         for name in names {
-            let Ok(Some((key, bytes))) = read(name, ctx) else {
+            let found = read(name, &mut ctx.disk());
+            if is_first_look && matches!(found, Ok(None | Some((_, None)))) {
+                ctx.mark(mark!("objects.file_damaged", file = name.to_string()).with_meaning(Meaning::Damage));
+            }
+            let Ok(Some((key, bytes))) = found else {
                 self.unread.push_back(name);
                 continue;
             };
@@ -165,7 +169,7 @@ impl Store {
         if !self.objects.contains_key(key) && !self.unread.is_empty() {
             let again = self.unread.len().min(TURN_FILES);
             let names = self.unread.drain(..again).collect();
-            self.identify(names, ctx)?;
+            self.identify(names, false, ctx)?;
         }
         Ok(self.objects.get(key).copied())
     }
@@ -195,7 +199,7 @@ impl Store {
 
     fn put(&mut self, call: Call<Ask>, key: String, bytes: &Blob, ctx: &mut Ctx<'_, Self>) -> Result<(), Halt> {
         let existing = self.find(&key, ctx)?;
-        if existing.is_some_and(|name| !is_damaged(name, ctx)) {
+        if existing.is_some_and(|name| !is_damaged(name, &mut ctx.disk())) {
             call.reply(Answer::Exists, ctx);
             return Ok(());
         }
@@ -249,7 +253,7 @@ impl Store {
             call.reply(if certain { Answer::Absent } else { Answer::Damaged }, ctx);
             return Ok(());
         };
-        match read(name, ctx) {
+        match read(name, &mut ctx.disk()) {
             Ok(Some((_, Some(bytes)))) => {
                 let of = bytes.len() as u64;
                 let start = from.min(of);
@@ -307,10 +311,21 @@ impl Store {
     }
 }
 
+/// Reads all objects of a stopped store.
+///
+/// # Errors
+/// The first file that is damaged.
+pub fn verify(disk: &mut Disk<'_>) -> Result<(), Halt> {
+    match Names::new(0).find(OBJECT, disk)?.into_iter().find(|name| is_damaged(*name, disk)) {
+        Some(name) => Err(Halt::new(format!("{name} is damaged"))),
+        None => Ok(()),
+    }
+}
+
 /// Reads the key of a file and, if they are whole, the contents; `None` if not even the key can be read.
-fn read(name: Name, ctx: &mut Ctx<'_, Store>) -> Result<Option<(String, Option<Blob>)>, DiskError> {
-    let (file, contents) = Segment::open::<Content>(name, &mut ctx.disk())?;
-    file.close(&mut ctx.disk());
+fn read(name: Name, disk: &mut Disk<'_>) -> Result<Option<(String, Option<Blob>)>, DiskError> {
+    let (file, contents) = Segment::open::<Content>(name, disk)?;
+    file.close(disk);
     let mut read = None;
     for (number, (key, bytes)) in contents.numbered() {
         read = Some((key, (number == 2).then_some(bytes)));
@@ -319,8 +334,8 @@ fn read(name: Name, ctx: &mut Ctx<'_, Store>) -> Result<Option<(String, Option<B
 }
 
 /// Whether a reader of this file would get [`Answer::Damaged`].
-fn is_damaged(name: Name, ctx: &mut Ctx<'_, Store>) -> bool {
-    matches!(read(name, ctx), Ok(None | Some((_, None))) | Err(DiskError::Io))
+fn is_damaged(name: Name, disk: &mut Disk<'_>) -> bool {
+    matches!(read(name, disk), Ok(None | Some((_, None))) | Err(DiskError::Io))
 }
 
 fn refused(error: DiskError) -> Halt {

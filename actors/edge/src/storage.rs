@@ -4,6 +4,7 @@ use crate::leftovers::Leftovers;
 use crate::message::Record;
 use contract::{Disk, DiskError, Open};
 use log::{Failure, Name, Names, Segment};
+use serde::de::DeserializeOwned;
 use std::collections::BTreeSet;
 
 /// Where a process keeps its files.
@@ -193,6 +194,19 @@ fn sync_seal(path: &str, disk: &mut Disk<'_>) {
     if let Ok(file) = disk.open(path, Open::Write) {
         let _ = disk.sync(file);
         disk.close(file);
+    }
+}
+
+/// The readable entries of a file that may be damaged, with their numbers.
+pub(crate) fn salvage<T: DeserializeOwned>(name: Name, disk: &mut Disk<'_>) -> Result<Vec<(u64, T)>, DiskError> {
+    match Segment::open(name, disk) {
+        Ok((file, contents)) => {
+            file.close(disk);
+            Ok(contents.numbered().collect())
+        }
+        // Not a single sector can be read.
+        Err(DiskError::Io) => Ok(Vec::new()),
+        Err(error) => Err(error),
     }
 }
 

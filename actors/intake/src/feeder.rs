@@ -206,7 +206,7 @@ impl Intake {
             ctx.mark(mark!("intake.ledger_begins_late", first_lsn = lsn).with_meaning(Meaning::Notice));
         } else if lsn > expected {
             ctx.mark(
-                mark!("intake.ledger_damaged", first_lsn = expected, records = lsn - expected)
+                mark!("intake.ledger_damaged", first_lsn = expected, records = lsn - expected, settled = true)
                     .with_meaning(Meaning::Damage),
             );
         }

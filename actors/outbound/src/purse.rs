@@ -7,8 +7,11 @@
 //! what came before, and a crash in between does no harm. Replies wait until all changes before them are durable.
 
 mod calendar;
+mod carry;
 mod queue;
 mod spending;
+
+pub use carry::carry;
 
 use super::cost::{Account, Amount};
 use super::coverage::Coverage;
@@ -26,6 +29,8 @@ use serde::{Deserialize, Serialize};
 use spending::{Booking, Change, Spending};
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::sync::Arc;
+
+const LOG: &str = "purse.log";
 
 component::config! {
     /// Configuration of a purse.
@@ -142,7 +147,7 @@ impl Service for Purse {
 
     fn boot(config: &Arc<Config>, ctx: &mut Ctx<'_, Self>) -> Result<Self, Halt> {
         let mut entries = Vec::new();
-        let log = Log::open("purse.log", ctx, |entry| entries.push(entry))?;
+        let log = Log::open(LOG, ctx, |entry| entries.push(entry))?;
         let mut purse = Purse {
             config: Arc::clone(config),
             due: log.next(),

@@ -8,6 +8,7 @@
 )]
 
 mod atproto;
+mod damage;
 mod deployed;
 mod guards;
 mod identity;

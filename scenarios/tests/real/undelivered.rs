@@ -3,8 +3,7 @@
 use crate::running::Running;
 use std::time::SystemTime;
 
-const SETTINGS: &str =
-    "[settings.edge]\ndown = '0s'\ndrain_every = '50ms'\nsubmit_first = '20ms'\nsegment_bytes = 1024\n";
+const SETTINGS: &str = "[settings.edge]\ndrain_every = '50ms'\nsubmit_first = '20ms'\nsegment_bytes = 1024\n";
 
 fn run(setup: &Running, commands: &[&str]) {
     for command in commands {
@@ -110,11 +109,14 @@ fn a_remote_edge_keeps_running_through_a_restart_a_backup_and_a_restore_of_its_p
     run(&remote, &["up edge-0"]);
     run(&center, &["restart primary-0", "down"]);
     let waiting = remote.expect("edge put monday", 0, "");
-    run(&center, &["backup monday primary-0"]);
+    center.expect("cluster backup monday primary-0", 0, "lacks the records that wait at edge-0");
     std::fs::remove_dir_all(center.folder.join("data/primary-0")).unwrap();
     center.expect("cluster up primary-0", 1, "cluster restore");
     let at = SystemTime::UNIX_EPOCH.elapsed().unwrap().as_secs();
-    run(&center, &[&format!("restore monday primary-0 --without edge-0 --at {at}"), "up primary-0"]);
+    let restore = format!("cluster restore monday primary-0 --without edge-0 --at {at}");
+    let said = center.expect(&restore, 0, "monday lacks the records that waited at edge-0");
+    assert!(!said.contains("restore it"), "{said}");
+    run(&center, &["up primary-0"]);
     assert_delivered(&remote, &waiting);
 }
 
@@ -131,4 +133,24 @@ fn replacing_an_edge_warns_of_its_records_and_says_how_to_deliver_them() {
     }
     run(&setup, &["replace edge-0 --keep-data", "up"]);
     assert_delivered(&setup, &waiting);
+}
+
+#[test]
+fn an_interrupted_restore_still_keeps_the_newer_records_of_the_ledger() {
+    let setup = Running::start("resumed-restore", &["edge-0", "primary-0"], SETTINGS);
+    let saved = setup.expect("edge put monday", 0, "");
+    assert_delivered(&setup, &saved);
+    run(&setup, &["up edge-0", "down", "backup monday", "up"]);
+    let newer = setup.expect("edge put tuesday", 0, "");
+    assert_delivered(&setup, &newer);
+    run(&setup, &["down"]);
+    // This is the state just after a restore has moved the disk aside.
+    let folder = setup.folder.join("data/primary-0");
+    std::fs::create_dir(folder.join("replaced-1")).unwrap();
+    std::fs::rename(folder.join("disk"), folder.join("replaced-1/disk")).unwrap();
+    for marker in ["replaced-1/carry-source", "restoring"] {
+        std::fs::write(folder.join(marker), "").unwrap();
+    }
+    run(&setup, &["restore monday", "up"]);
+    assert_delivered(&setup, &(saved + &newer));
 }

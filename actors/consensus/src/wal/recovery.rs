@@ -21,9 +21,10 @@
 
 use super::kept::{Kept, Snapshot};
 use super::record::{Head, Says, SnapshotFile, Step};
+use super::segment::{LOG, SNAPSHOT};
 use crate::raft::{Position, Tail};
-use contract::{Disk, DiskError};
-use log::{Contents, Name, Segment};
+use contract::{Disk, DiskError, Halt};
+use log::{Contents, Name, Names, Segment};
 
 /// The condition of a disk at boot.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -77,6 +78,20 @@ pub fn read(logs: &[Name], snapshots: &[Name], fresh: u64, disk: &mut Disk<'_>) 
     let torn = contents.torn;
     let steps: Vec<Step<'_>> = contents.into_entries().collect();
     Ok(replay(kept, &steps, torn))
+}
+
+/// Reads the log and the snapshot of a stopped member. `disk` should discard writes.
+///
+/// # Errors
+/// If entries or promises are lost.
+pub fn verify(disk: &mut Disk<'_>) -> Result<(), Halt> {
+    let (logs, snapshots) = (Names::new(0).find(LOG, disk)?, Names::new(0).find(SNAPSHOT, disk)?);
+    match (read(&logs, &snapshots, 1, disk)?.verdict, logs.last()) {
+        (Verdict::Rotten { .. } | Verdict::Forgotten, Some(log)) => {
+            Err(Halt::new(format!("{log} is damaged, or its snapshot is damaged or missing")))
+        }
+        _ => Ok(()),
+    }
 }
 
 /// The newest head, unless data after the last whole step may be lost.

@@ -11,6 +11,7 @@
 //! with an index on the disk, so neither a start nor the memory grows with their number.
 
 mod index;
+mod offline;
 mod readers;
 mod reading;
 mod recovery;
@@ -20,6 +21,7 @@ mod tests;
 mod timelines;
 mod upkeep;
 
+pub use offline::{carry, verify};
 pub use readers::Readers;
 
 use crate::cursor::Follow;

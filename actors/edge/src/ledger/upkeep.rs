@@ -110,7 +110,8 @@ impl Ledger {
                 if may_forget {
                     let _ = ctx.disk().unlink(FORGET_IDS).and_then(|()| ctx.disk().sync_dir(DIRECTORY));
                 }
-                let rebuilt = mark!("edge.ledger_index_rebuilt", file = file, forgotten_ids = forgotten);
+                let rebuilt =
+                    mark!("edge.ledger_index_rebuilt", file = file, forgotten_ids = forgotten, settled = true);
                 ctx.mark(rebuilt.with_meaning(Meaning::Damage));
             }
             Repair::Incomplete { missing } => {

@@ -11,7 +11,11 @@
 //! After a restart, whatever was released has an unknown outcome: it is neither sent again nor refunded. Entries that
 //! become due together share one sync.
 
+mod carry;
 mod planted;
+pub(crate) mod salvage;
+
+pub use carry::carry;
 
 use super::cost::Amount;
 use super::coverage::Coverage;
@@ -31,6 +35,7 @@ use log::{Failure, Log};
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;
 
+const LOG: &str = "outbound.log";
 /// Retries a request until it gets a reply.
 const FOREVER: Retry = Retry { first: Duration::from_millis(250), longest: Duration::from_secs(4), deadline: None };
 /// The longest wait for room in a budget. The gateway gives up sooner.
@@ -172,7 +177,7 @@ impl Service for Boundary {
         let mut entries = Vec::new();
         let mut boundary = Boundary {
             config: Arc::clone(config),
-            log: Log::open("outbound.log", ctx, |entry| entries.push(entry))?,
+            log: Log::open(LOG, ctx, |entry| entries.push(entry))?,
             holder: ctx.random(),
             open: BTreeMap::new(),
             waits: BTreeMap::new(),

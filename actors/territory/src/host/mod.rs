@@ -22,6 +22,8 @@ mod sagas;
 mod snapshots;
 mod spare;
 
+pub use spare::verify_spares;
+
 use crate::decay::Rounding;
 use crate::entry::Entry;
 use crate::event::Event;

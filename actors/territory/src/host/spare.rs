@@ -4,9 +4,9 @@
 //! is that of the snapshot's record, so a spare from another cluster or history matches nothing.
 
 use consensus::rcs::schema::Snapshot;
-use contract::DiskError;
 use contract::codec::{self, BODY_MAX, RECORD_HEADER, RecordAt};
 use contract::disk::{Disk, File, Open};
+use contract::{DiskError, Halt};
 use log::Reserve;
 
 const PREFIX: &str = "cache.spare1-";
@@ -54,6 +54,23 @@ impl Spare {
         disk.close(file);
         part
     }
+}
+
+/// Reads all spares of a stopped host.
+///
+/// # Errors
+/// The first one that is damaged.
+pub fn verify_spares(disk: &mut Disk<'_>) -> Result<(), Halt> {
+    for spare in Spare::list(disk)? {
+        let (mut offset, mut hasher) = (0, blake3::Hasher::new());
+        while let Ok(Some(part)) = spare.read(&mut offset, disk) {
+            hasher.update(&part);
+        }
+        if hasher.finalize().to_hex().as_str() != spare.checksum {
+            return Err(Halt::new(format!("{} is damaged", spare.file())));
+        }
+    }
+    Ok(())
 }
 
 fn read_part(file: File, offset: &mut u64, disk: &mut Disk<'_>) -> Result<Option<Vec<u8>>, DiskError> {
@@ -138,6 +155,7 @@ mod tests {
             std::iter::from_fn(|| spare.read(&mut offset, disk).ok()?).collect::<Vec<_>>()
         };
         assert_eq!(read(disk), parts);
+        assert!(super::verify_spares(disk).is_ok());
         let file = disk.open(&spare.file(), Open::Write).unwrap();
         let intact = disk.read_all(file).unwrap();
         for offset in 0..intact.len() {
@@ -146,6 +164,7 @@ mod tests {
             disk.truncate(file, 0).unwrap();
             disk.append_all(file, &damaged).unwrap();
             assert!(parts.starts_with(&read(disk)), "offset {offset}");
+            assert_eq!(super::verify_spares(disk).is_ok(), read(disk) == parts, "offset {offset}");
         }
     }
 }

@@ -11,7 +11,7 @@ use std::os::unix::fs::symlink;
 use std::process::Stdio;
 
 impl Site {
-    fn send_ten_bytes(&self, gateway: &Gateway) {
+    pub(super) fn send_ten_bytes(&self, gateway: &Gateway) {
         let mut answer = gateway.post("/model", "", "0123456789");
         self.next().1.write_all(OK.as_bytes()).unwrap();
         until(&mut answer, " 200 ");

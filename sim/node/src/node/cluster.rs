@@ -20,7 +20,7 @@
 
 use super::defaults::{self, Defaults};
 use super::section::{Section, Text, listed, suggestion};
-use super::{Catalog, Frontend, StartError, UnknownNode, settings};
+use super::{Catalog, Frontend, StartError, Store, UnknownNode, settings};
 use contract::knobs::Knobs;
 use contract::plan::{Plan, Population, Role, RoleKind};
 use contract::{NodeId, ProcessId, Protocol};
@@ -70,6 +70,7 @@ pub struct Cluster {
     pub(crate) engines: BTreeMap<&'static str, String>,
     pub(crate) ports: Ports,
     pub(crate) stand_ins: Option<&'static dyn Engines>,
+    pub(crate) stores: &'static [Store],
     /// Makes the handles of processes that the embedding program talks to directly.
     pub(crate) handles: BTreeMap<ProcessId, Box<dyn Fn() -> ProcessHandle + Send + Sync>>,
 }
@@ -196,6 +197,7 @@ impl Cluster {
             engines: BTreeMap::new(),
             ports,
             stand_ins,
+            stores: catalog.stores,
             handles: BTreeMap::new(),
         };
         cluster.read_engines(&file, &populations)?;

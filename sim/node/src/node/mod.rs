@@ -22,6 +22,7 @@ pub mod certs;
 pub mod cli;
 #[doc(hidden)]
 pub mod cluster;
+mod damage;
 mod defaults;
 mod directory;
 mod edges;
@@ -43,6 +44,7 @@ pub mod recordings;
 mod section;
 mod series;
 mod settings;
+mod store;
 mod supervisor;
 mod warnings;
 
@@ -56,6 +58,7 @@ pub use error::{StartError, UnknownNode};
 pub use host::{Address, ExitStatus};
 #[doc(hidden)]
 pub use monitor::Monitor;
+pub use store::{Carry, Check, Store};
 #[doc(hidden)]
 pub use supervisor::run;
 
@@ -75,6 +78,8 @@ pub struct Catalog {
     pub engines: Option<&'static dyn host::engine::Engines>,
     /// Other protocols that nodes can serve.
     pub frontends: &'static [Frontend],
+    /// The roles that keep more than logs, or have data that a restore must not roll back.
+    pub stores: &'static [Store],
 }
 
 /// A server for another protocol, which runs beside the processes of a node and has a port of its own.

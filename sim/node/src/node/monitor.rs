@@ -1,6 +1,7 @@
 //! Turns a node's facts into its status, metrics and log lines.
 
 use super::Cluster;
+use super::damage::Damage;
 use super::expiry::Expiry;
 use super::folder::Status;
 use super::obstacles::Obstacles;
@@ -41,6 +42,8 @@ struct State {
     expiry: Option<Expiry>,
     /// Whether the running peers have seen this start.
     announced: bool,
+    /// Whether the node has yet to find out if known damage was repaired.
+    is_rechecking: bool,
     /// Running peers whose disks do not fit this node's.
     refused: Vec<String>,
     /// Peers that have yet to confirm a restore.
@@ -80,6 +83,7 @@ impl Monitor {
             engines: Vec::new(),
             expiry: None,
             announced: false,
+            is_rechecking: false,
             refused: Vec::new(),
             awaited: Vec::new(),
             links: BTreeMap::new(),
@@ -104,6 +108,14 @@ impl Monitor {
 
     pub(crate) fn set_expiry(&self, expiry: Option<Expiry>) {
         self.lock().expiry = expiry;
+    }
+
+    pub(crate) fn set_rechecking(&self, is_rechecking: bool) {
+        self.lock().is_rechecking = is_rechecking;
+    }
+
+    pub(crate) fn has_booted(&self) -> bool {
+        self.lock().has_booted()
     }
 
     pub(crate) fn set_refused(&self, peers: Vec<String>) {
@@ -186,9 +198,13 @@ impl Monitor {
         self.lock().expiry
     }
 
-    pub(crate) fn obstacles(&self, cluster: &Cluster) -> Obstacles {
+    pub(crate) fn obstacles(&self, cluster: &Cluster, damage: &Damage) -> Obstacles {
+        let unsaved = damage.unsaved();
         let state = self.lock();
-        Obstacles::new(&state.meter, cluster.setting("edge", "records_max"), state.needed_bytes, state.links.clone())
+        let records_max = cluster.setting("edge", "records_max");
+        let mut obstacles = Obstacles::new(&state.meter, records_max, state.needed_bytes, state.links.clone());
+        obstacles.unsaved_damage = unsaved;
+        obstacles
     }
 
     /// All metrics.
@@ -208,7 +224,11 @@ impl Monitor {
 
 impl State {
     fn is_ready(&self) -> bool {
-        self.has_booted() && self.announced && self.meter.is_ready() && self.engine_error().is_none()
+        self.has_booted()
+            && self.announced
+            && !self.is_rechecking
+            && self.meter.is_ready()
+            && self.engine_error().is_none()
     }
 
     fn has_booted(&self) -> bool {
@@ -234,6 +254,7 @@ fn short(metric: &Metric) -> &'static str {
 /// Takes the facts of one process.
 pub(crate) struct MarkLogger {
     pub(crate) monitor: Arc<Monitor>,
+    pub(crate) damage: Arc<Damage>,
     pub(crate) process: usize,
     /// The names of all processes of the cluster.
     pub(crate) names: Arc<[String]>,
@@ -244,6 +265,7 @@ impl MarkSink for MarkLogger {
     fn state(&mut self, observed: &Observed) {
         let process = &*self.names[self.process];
         let mark = &observed.mark;
+        self.damage.see(mark);
         let has_switched = self.monitor.lock().meter.see(mark);
         if matches!(&*mark.kind, "disk.full" | "disk.has_room") {
             self.monitor.lock().needed_bytes = mark.number("needed");
@@ -298,8 +320,14 @@ mod tests {
 
     fn log_of(mark: &Mark) -> String {
         let monitor = Arc::new(Monitor::new("hotel-0", &metrics::Role { role: "hotel", metrics: &[] }));
-        let mut logger =
-            MarkLogger { monitor, process: 0, names: ["main".to_owned()].into(), throttle: Throttle::default() };
+        let damage = Arc::new(Damage::of("unused".as_ref(), crate::node::Store::of("hotel")));
+        let mut logger = MarkLogger {
+            monitor,
+            damage,
+            process: 0,
+            names: ["main".to_owned()].into(),
+            throttle: Throttle::default(),
+        };
         let file = tempfile::NamedTempFile::new().unwrap();
         let subscriber = tracing_subscriber::fmt().with_ansi(false).with_writer(file.reopen().unwrap()).finish();
         tracing::subscriber::with_default(subscriber, || logger.log_by_meaning(mark, false));

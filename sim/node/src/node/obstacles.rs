@@ -4,6 +4,7 @@
 //! deletes and deliveries that make room. A refused edge still takes records, and must not hold up the restart of
 //! the peer that refuses it.
 
+use super::damage::Findings;
 use super::expiry::Expiry;
 use super::folder::{self, Status};
 use component::metrics::{Meter, Reading};
@@ -24,6 +25,8 @@ pub(crate) struct Obstacles {
     refusals: Vec<String>,
     /// Connections to these nodes keep failing.
     links: BTreeMap<String, Problem>,
+    /// Damage that the node could not record, such as on a full disk.
+    pub(crate) unsaved_damage: Findings,
 }
 
 /// The content of `status.json`.

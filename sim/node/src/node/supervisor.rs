@@ -3,6 +3,7 @@
 //! A node that keeps failing is given up, so that whoever started it notices. On a full disk it keeps trying.
 
 use super::cluster::Cluster;
+use super::damage::Damage;
 use super::expiry::{Expiry, Reminder};
 use super::folder::{self, Folder, Status};
 use super::identity::{AWAIT_HELP, Interruption, Keeper};
@@ -15,6 +16,7 @@ use contract::{Duration, NodeId, ProcessId};
 use host::engine::StandIn;
 use host::node::cannot_listen;
 use host::{ExitStatus, Limits, LocalProcess, NodeConfig, Security};
+use std::convert::Infallible;
 use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::Instant;
@@ -80,6 +82,7 @@ struct Supervisor<'a> {
     listen: SocketAddr,
     folder: Folder,
     keeper: Keeper<'a>,
+    damage: Arc<Damage>,
     security: Security,
     monitor: Arc<Monitor>,
     stop: watch::Receiver<bool>,
@@ -130,12 +133,14 @@ async fn prepare(
         None => None,
     };
     let frontends = start_frontends(cluster, &described.name).await?;
+    let damage = Arc::new(Damage::of(folder.path(), cluster.store_of(&described.name)));
     Ok(Supervisor {
         cluster,
         node,
         listen,
         folder,
         keeper,
+        damage,
         security,
         monitor,
         stop,
@@ -163,6 +168,14 @@ async fn start_frontends(cluster: &Cluster, node: &str) -> Result<Vec<super::Run
     Ok(frontends)
 }
 
+/// The processes repair some damage as they start, so the checks begin after that.
+async fn watch_repairs(damage: Arc<Damage>, monitor: &Monitor) -> Infallible {
+    while damage.needs_check() && !monitor.has_booted() {
+        sleep(SAMPLE_EVERY).await;
+    }
+    damage.watch(|| monitor.set_rechecking(false)).await
+}
+
 /// How one start of the node ended.
 enum Ended {
     /// It was asked to stop, and did.
@@ -185,7 +198,10 @@ impl Supervisor<'_> {
                 Err(error) if failures == 0 && !ExitStatus::from(error.clone()).is_out_of_space() => return Err(error),
                 Err(error) => error.into(),
                 Ok(Ended::Stopped(status) | Ended::Failed(status @ ExitStatus::Stuck)) => return Ok(status),
-                Ok(Ended::Failed(status)) => status,
+                Ok(Ended::Failed(status)) => {
+                    self.damage.after_failure().await;
+                    status
+                }
                 Ok(Ended::Interrupted(Interruption::Rejected(error))) => return Err(error),
                 Ok(Ended::Interrupted(Interruption::MissedRestore)) => continue,
             };
@@ -239,15 +255,16 @@ impl Supervisor<'_> {
         confirmed
     }
 
-    /// Starts the node's processes and waits until one ends or all are asked to.
-    async fn run_once(&mut self) -> Result<Ended, StartError> {
-        let incarnation = self.folder.begin().map_err(|error| StartError::System(error.0))?;
+    /// Starts the node's processes.
+    fn start(&mut self, incarnation: u32) -> Result<host::Node, StartError> {
         self.keeper.before_boot()?;
         self.cluster.provide_key(&self.cluster.nodes[self.node], false)?;
         self.monitor.begin(incarnation);
         let address = self.listen;
         let config = self.config(incarnation)?;
         let names = Some(self.cluster.names(self.node));
+        self.damage.before_start().map_err(|why| StartError::Invalid(format!("{why:#}")))?;
+        self.monitor.set_rechecking(self.damage.needs_check());
         let node = host::Node::start_with(
             config,
             self.security.clone(),
@@ -255,8 +272,18 @@ impl Supervisor<'_> {
             Some(&self.keeper.hook()),
             names,
         );
-        let mut node = node.map_err(|error| StartError::of_server(address, error.0, StartError::System))?;
+        let node = node.map_err(|error| {
+            self.damage.after_stop();
+            StartError::of_server(address, error.0, StartError::System)
+        })?;
         tracing::info!(node = self.monitor.node, incarnation, %address, cluster = self.cluster.name, "started");
+        Ok(node)
+    }
+
+    /// Starts the node's processes and waits until one ends or all are asked to.
+    async fn run_once(&mut self) -> Result<Ended, StartError> {
+        let incarnation = self.folder.begin().map_err(|error| StartError::System(error.0))?;
+        let mut node = self.start(incarnation)?;
         let mut samples = interval(SAMPLE_EVERY);
         samples.set_missed_tick_behavior(MissedTickBehavior::Delay);
         let mut shown = Status::default();
@@ -266,15 +293,17 @@ impl Supervisor<'_> {
         let keeper = self.keeper.clone();
         let monitor = Arc::clone(&self.monitor);
         let mut watching = std::pin::pin!(keeper.watch(&monitor));
+        let mut repairs = std::pin::pin!(watch_repairs(Arc::clone(&self.damage), &monitor));
         let ended = loop {
             tokio::select! {
                 (_, status) = node.ended() => break Some(Ended::Failed(status)),
                 why = &mut watching => break Some(Ended::Interrupted(why)),
+                never = &mut repairs => match never {},
                 _ = stop.wait_for(|stop| *stop) => break None,
                 _ = samples.tick() => {
                     self.sample(&node);
                     let status = self.monitor.status();
-                    let earlier = std::mem::replace(&mut obstacles, self.monitor.obstacles(self.cluster));
+                    let earlier = std::mem::replace(&mut obstacles, self.obstacles());
                     let has_changed = status.ready != shown.ready || obstacles != earlier;
                     if has_changed || shown.pid == 0 || shown_at.elapsed() > STATUS_EVERY {
                         self.show(status.clone());
@@ -288,6 +317,7 @@ impl Supervisor<'_> {
         let stopped = node.stop().await;
         // A stuck process may still write, so its stop must not be recorded as clean.
         if ended.is_none() && stopped != ExitStatus::Stuck {
+            self.damage.after_stop();
             keeper.close().await;
         }
         tracing::info!(node = self.monitor.node, incarnation, "stopped");
@@ -310,8 +340,9 @@ impl Supervisor<'_> {
                 ),
             };
             let monitor = Arc::clone(&self.monitor);
-            let names = Arc::clone(&names);
-            let marks = Box::new(MarkLogger { monitor, process: id.0 as usize, names, throttle: Throttle::default() });
+            let (names, damage) = (Arc::clone(&names), Arc::clone(&self.damage));
+            let marks =
+                Box::new(MarkLogger { monitor, damage, process: id.0 as usize, names, throttle: Throttle::default() });
             let data_dir = self.folder.disk();
             processes.push(LocalProcess { id, incarnation, blueprint, data_dir, seed: None, marks, door: handle });
         }
@@ -341,6 +372,10 @@ impl Supervisor<'_> {
         self.monitor.set_link_problems(problems.collect());
     }
 
+    fn obstacles(&self) -> Obstacles {
+        self.monitor.obstacles(self.cluster, &self.damage)
+    }
+
     /// Writes the status file, unless the last write still hangs. Not on this thread, which also runs the network.
     fn show(&mut self, status: Status) {
         if self.showing.as_ref().is_some_and(|last| !last.is_finished()) {
@@ -348,8 +383,7 @@ impl Supervisor<'_> {
         }
         let path = self.folder.path().to_owned();
         let node = self.monitor.node.clone();
-        let file =
-            StatusFile { status, obstacles: self.monitor.obstacles(self.cluster), expiry: self.monitor.expiry() };
+        let file = StatusFile { status, obstacles: self.obstacles(), expiry: self.monitor.expiry() };
         self.showing = Some(spawn_blocking(move || {
             if let Err(error) = folder::write_status(&path, &file) {
                 tracing::warn!(node, %error, "cannot write status.json");

@@ -50,6 +50,14 @@ struct Merge {
     output: Writer,
 }
 
+/// Reads all accounts of a stopped relay or mesh. It recovers them as a start does, so `disk` should discard writes.
+///
+/// # Errors
+/// The first file that is damaged or missing.
+pub fn verify(disk: &mut Disk<'_>) -> Result<(), Halt> {
+    Store::open(0, Limits::default(), disk)?.scan(&[], disk, |_| Ok(true))
+}
+
 /// An ordered map on disk.
 #[derive(Clone, Debug)]
 pub(crate) struct Store {

@@ -12,7 +12,7 @@ mod records;
 mod repair;
 mod run;
 
-pub(super) use records::Row;
+pub(super) use records::{Row, files_beyond};
 pub(super) use repair::Repair;
 
 use super::Ledger;
@@ -107,6 +107,23 @@ impl Sealed {
         let dense =
             rows[at..].iter().zip(from..).take_while(|(row, lsn)| row.0 == *lsn && !self.manifest.is_lost(*lsn));
         Ok(dense.take(READ_ROWS).map(|(row, _)| row.clone()).collect())
+    }
+
+    /// Reads all records that are neither trimmed nor lost.
+    pub(super) fn verify_records(&mut self, disk: &mut Disk<'_>) -> Result<(), Failure> {
+        let mut lsn = self.manifest.first;
+        while lsn < self.manifest.next() {
+            lsn += if self.manifest.is_lost(lsn) { 1 } else { self.read(lsn, disk)?.len() as u64 };
+        }
+        Ok(())
+    }
+
+    /// Reads all blocks of the index.
+    pub(super) fn verify_index(&mut self, disk: &mut Disk<'_>) -> Result<(), Failure> {
+        for reader in &mut self.readers {
+            (0..reader.run.blocks()).try_for_each(|block| reader.block(block, disk).map(drop))?;
+        }
+        Ok(())
     }
 
     /// Seals the next records of the ledger, all or none.

@@ -1,7 +1,8 @@
 //! The files of sealed records. Each is named after its first record, and is small enough to be read whole.
 
+use crate::cursor::Cursor;
 use crate::message::Record;
-use crate::storage::{SEALED_BATCH_BYTES, weight};
+use crate::storage::{SEALED_BATCH_BYTES, salvage, weight};
 use contract::{Disk, DiskError};
 use log::{Failure, Name, Names, Segment};
 use serde::{Deserialize, Serialize};
@@ -56,6 +57,16 @@ impl RecordFiles {
     pub(super) fn clear_cache(&mut self) {
         self.cache.clear();
     }
+}
+
+/// The files that may have records which are not among those up to `end` of another copy of the ledger.
+pub(in crate::ledger) fn files_beyond(end: Cursor, disk: &mut Disk<'_>) -> Result<Vec<Name>, DiskError> {
+    let mut files = Names::new(0).find(LOG, disk)?;
+    let Some(at) = files.iter().rposition(|file| file.first <= end.lsn) else { return Ok(files) };
+    // A digest covers all records before it.
+    let agrees = |(lsn, row): &(u64, Row)| *lsn == end.lsn && row.digest.is_some() && row.digest == end.digest;
+    let shared = if salvage(files[at], disk)?.iter().any(agrees) { at } else { 0 };
+    Ok(files.split_off(shared))
 }
 
 /// A second attempt gets the same name, and so replaces whatever the first one left.

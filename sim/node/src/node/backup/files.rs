@@ -12,7 +12,7 @@ use xxhash_rust::xxh3::Xxh3;
 
 const BUFFER_BYTES: usize = 1 << 20;
 /// This directory at the top of a volume belongs to the file system, and usually only root can read it.
-pub(super) const LOST_AND_FOUND: &str = "lost+found";
+pub(crate) const LOST_AND_FOUND: &str = "lost+found";
 
 /// A line for each directory, and one with size and checksum for each file. Lines are compared, never parsed.
 pub(super) type Listing = BTreeSet<String>;

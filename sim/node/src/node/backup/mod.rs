@@ -8,6 +8,7 @@
 //! | `placeholders/`, `backup-placeholders.txt` | the outbound gateway's key and values, and their checksums |
 //! | `backup-checksums.txt` | a header, and a line for each file and directory of the nodes; written last |
 
+mod carried;
 pub(crate) mod files;
 mod parts;
 mod placeholders;
@@ -17,10 +18,12 @@ mod tests;
 mod undelivered;
 mod volume;
 
+pub(crate) use carried::Carried;
 pub(crate) use restore::{last_restore, restore};
 pub(crate) use undelivered::{Undelivered, size as undelivered_bytes};
 
 use super::cluster::{Cluster, Node};
+use super::damage::Damage;
 use super::edges::is_edge;
 use super::folder;
 use super::identity::stored::ROSTER;
@@ -40,8 +43,8 @@ const HEADER_1: &str = "stormproof backup 1";
 /// How long a node on another machine may take to accept a connection.
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(1);
 
-/// Copies `nodes` into the new or empty folder `target`.
-pub(crate) fn back_up(cluster: &Cluster, nodes: &[&Node], target: &Path) -> Result<()> {
+/// Verifies `nodes`, and copies them into the new or empty folder `target`. Returns the log files that end with a torn write.
+pub(crate) fn back_up(cluster: &Cluster, nodes: &[&Node], target: &Path) -> Result<Vec<String>> {
     check_apart(cluster, target)?;
     if target.read_dir().is_ok_and(|mut entries| entries.next().is_some()) {
         bail!("{} is not empty: name a new folder", target.display());
@@ -60,8 +63,22 @@ pub(crate) fn back_up(cluster: &Cluster, nodes: &[&Node], target: &Path) -> Resu
         }
     }
     parts::check_present(cluster, nodes)?;
-    let written = write(cluster, nodes, target);
+    let torn = verify(cluster, nodes)?;
+    let written = write(cluster, nodes, target).map(|()| torn);
     written.map_err(|why| anyhow!("{why:#}\n  the backup is incomplete: remove {} and try again", target.display()))
+}
+
+/// A backup of damaged data would displace the last good one. What this finds is kept for `cluster status`.
+fn verify(cluster: &Cluster, nodes: &[&Node]) -> Result<Vec<String>> {
+    let mut torn = Vec::new();
+    let mut reasons = Vec::new();
+    for node in nodes {
+        let damage = Damage::of(&cluster.folder(node), cluster.store_of(&node.name));
+        torn.extend(damage.examine().iter().map(|file| format!("{}/disk/{file}", node.name)));
+        reasons.extend(damage.explain(&damage.unsaved()).iter().map(|reason| format!("\n  {}: {reason}", node.name)));
+    }
+    ensure!(reasons.is_empty(), "no backup was made, so keep the last one{}", reasons.concat());
+    Ok(torn)
 }
 
 fn write(cluster: &Cluster, nodes: &[&Node], target: &Path) -> Result<()> {

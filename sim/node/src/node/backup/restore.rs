@@ -4,10 +4,12 @@
 //! node does not start, so an interruption never lets old and restored nodes run together. Renames stay inside a node's
 //! folder, which may be a file system of its own.
 
+use super::carried::{self, Carried};
 use super::files::{self, At, Listing};
 use super::undelivered::{self, Undelivered};
 use super::{CHECKSUMS, CLUSTER_FILE, HEADER, HEADER_1, check_apart, check_others, lock_stopped, parts, placeholders};
 use crate::node::cluster::{Cluster, Node};
+use crate::node::damage::{self, FINDINGS, INVENTORY};
 use crate::node::edges::is_edge;
 use crate::node::folder::{self, BACKUP, RESTORING};
 use crate::node::identity::last_run;
@@ -33,6 +35,8 @@ pub(crate) struct Restored {
     pub(crate) kept: Option<String>,
     /// What became of each edge's undelivered records.
     pub(crate) undelivered: Vec<(String, Undelivered)>,
+    /// What became of the newer data of the other nodes that keep some.
+    pub(crate) carried: Vec<(String, Carried)>,
 }
 
 /// Puts the backup in `source` in the place of the data of `nodes`, and records the time `at` on their disks.
@@ -67,13 +71,14 @@ pub(crate) fn restore(
     let cookies = parts::restored_cookies(cluster, nodes, source, checksums.as_ref(), at, without)?;
     let folders: Vec<PathBuf> = nodes.iter().map(|node| cluster.folder(node)).collect();
     let resumed = folders.iter().any(|folder| folder.join(RESTORING).exists());
-    let restore = Restore { cluster, source, checksums, at, resumed };
+    let restore = Restore { cluster, source, checksums, at, resumed, force };
     if has_rejoined {
         return restore.add_records(nodes);
     }
     // Every node is staged before any is switched, so that a damaged backup or a full disk changes nothing.
     let staged = nodes.iter().zip(&cookies).try_for_each(|(node, cookie)| restore.stage(node, &cookie.roster));
-    let undelivered = staged.and_then(|()| restore.carry_records(nodes)).map_err(|why| {
+    let kept_data = staged.and_then(|()| Ok((restore.carry_records(nodes)?, restore.carry_stores(nodes)?)));
+    let (undelivered, carried) = kept_data.map_err(|why| {
         // The next restore removes what remains.
         for folder in &folders {
             let _ = fs::remove_dir_all(folder.join(STAGED));
@@ -81,14 +86,16 @@ pub(crate) fn restore(
         }
         anyhow!("{why:#}\n  nothing was changed")
     })?;
-    let switched = placeholders::restore(source, &cluster.data).and_then(|()| switch(&folders));
+    let sources = carried.iter().filter(|(_, carried)| *carried != Carried::Lost);
+    let sources = Vec::from_iter(sources.map(|(node, _)| cluster.data.join(node)));
+    let switched = placeholders::restore(source, &cluster.data).and_then(|()| switch(&folders, &sources));
     let kept = switched.map_err(|why| anyhow!("{why:#}\n  the restore is unfinished: run it again"))?;
     last_run::forget(cluster);
     for folder in &folders {
         // If the files stay, the next restore removes them.
-        let _ = undelivered::release(folder);
+        let _ = undelivered::release(folder).and(carried::release(folder));
     }
-    Ok(Restored { verified: restore.checksums.is_some(), kept, undelivered })
+    Ok(Restored { verified: restore.checksums.is_some(), kept, undelivered, carried })
 }
 
 /// Whether the node in `folder` already belongs to the restore at that time.
@@ -142,6 +149,7 @@ struct Restore<'a> {
     at: Wall,
     /// Whether an earlier attempt was interrupted, which may have recorded the same time.
     resumed: bool,
+    force: bool,
 }
 
 impl Restore<'_> {
@@ -161,6 +169,23 @@ impl Restore<'_> {
         Ok(carried)
     }
 
+    /// Adds to the staged disks what the roles of `nodes` keep across a restore.
+    fn carry_stores(&self, nodes: &[&Node]) -> Result<Vec<(String, Carried)>> {
+        let mut all = Vec::new();
+        for node @ Node { name, .. } in nodes {
+            let Some((items, carry)) = self.cluster.store_of(name).carry else { continue };
+            let folder = self.cluster.folder(node);
+            let is_foreign = parts::is_foreign_disk(self.cluster, name, self.source);
+            let carried = carried::carry(carry, &folder, &folder.join(STAGED), is_foreign).map_err(|why| {
+                let remedy = format!("make room for them, or move {}/disk away to give them up", folder.display());
+                anyhow!("{name} cannot keep the {items}: {why:#}: {remedy}")
+            })?;
+            files::hand_over(&folder, &self.cluster.data)?;
+            all.push((name.clone(), carried));
+        }
+        Ok(all)
+    }
+
     /// Gives edges that have joined this restore the records that they held in the backup. Their identities stay.
     fn add_records(&self, edges: &[&Node]) -> Result<Restored> {
         let mut added = Vec::new();
@@ -172,7 +197,7 @@ impl Restore<'_> {
             undelivered::release(&folder)?;
             files::hand_over(&folder, &self.cluster.data)?;
         }
-        Ok(Restored { verified: self.checksums.is_some(), kept: None, undelivered: added })
+        Ok(Restored { verified: self.checksums.is_some(), kept: None, undelivered: added, carried: Vec::new() })
     }
 
     /// Copies the node's part of the backup into its folder, and returns the path of the copy.
@@ -190,6 +215,13 @@ impl Restore<'_> {
     fn stage(&self, node: &Node, roster: &Roster) -> Result<()> {
         let present = self.cluster.folder(node);
         let staged = self.copy_verified(node)?;
+        // Earlier releases and plain copies saved damaged data without noticing.
+        if !self.force
+            && let Err(why) = damage::verify(&self.cluster.store_of(&node.name), &staged.join("disk"))
+        {
+            let remedy = "use another backup, or add --force to restore it with that damage";
+            bail!("{} has damaged data of {}: {why:#}: {remedy}", self.source.display(), node.name);
+        }
         let last = last_restore(&staged).at(&staged)?.max(last_restore(&present).at(&present)?);
         if let Some(last) = last.filter(|&last| last > self.at || (last == self.at && !self.resumed)) {
             let remedy = "correct the clock or --at; if the recorded time is wrong, set --at a day after it, with --ignore-clock";
@@ -230,10 +262,13 @@ pub(crate) fn last_restore(folder: &Path) -> std::io::Result<Option<Wall>> {
     Ok(restored_at(&mut Disk::new(&mut DirStorage::open_dir(&disk, 1)?)).unwrap_or(None))
 }
 
-/// Puts the staged data in place, and returns where the previous data is kept.
-fn switch(folders: &[PathBuf]) -> Result<Option<String>> {
+/// Puts the staged data in place, and returns where the previous data is kept. Data was carried from the `sources`.
+fn switch(folders: &[PathBuf], sources: &[PathBuf]) -> Result<Option<String>> {
     let exists = |name: &str| folders.iter().any(|folder| folder.join(name).exists());
     let kept = files::unused_name(folders)?;
+    for folder in sources {
+        carried::mark(&folder.join(&kept))?;
+    }
     // All nodes are marked before the first is switched, and stay so until the last is.
     for folder in folders {
         files::write(&folder.join(RESTORING), b"")?;
@@ -253,8 +288,8 @@ fn switch(folders: &[PathBuf]) -> Result<Option<String>> {
 
 fn move_data(from: &Path, to: &Path) -> Result<()> {
     // Recordings describe the history that the restore discards.
-    for name in ["disk", "node.toml", ROSTER, BACKUP, "recordings"].into_iter().filter(|name| from.join(name).exists())
-    {
+    let names = ["disk", "node.toml", ROSTER, BACKUP, "recordings", FINDINGS, INVENTORY];
+    for name in names.into_iter().filter(|name| from.join(name).exists()) {
         files::make_folder(to)?;
         super::volume::move_entry(name, from, to)?;
         files::sync(to)?;

@@ -43,7 +43,7 @@ impl Fixture {
     }
 
     fn back_up(&self, nodes: usize, to: &str) -> Result<()> {
-        back_up(&self.cluster, &Vec::from_iter(&self.cluster.nodes[..nodes]), &self.root.path().join(to))
+        back_up(&self.cluster, &Vec::from_iter(&self.cluster.nodes[..nodes]), &self.root.path().join(to)).map(drop)
     }
 
     fn restore(&self, at: i64) -> Result<restore::Restored> {

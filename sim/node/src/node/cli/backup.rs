@@ -1,6 +1,6 @@
 //! `stormproof cluster backup` and `restore`.
 
-use crate::node::backup::{self, Undelivered};
+use crate::node::backup::{self, Carried, Undelivered};
 use crate::node::cluster::{Cluster, Node};
 use crate::node::edges::is_edge;
 use anyhow::{Context, Result, bail};
@@ -28,7 +28,7 @@ pub(super) struct RestoreArgs {
     /// Confirms that the services under `[engines]` that store the cluster's data were restored to the same moment.
     #[arg(long)]
     engines_restored: bool,
-    /// Accepts a copy of nodes that had not stopped cleanly, or replaces another cluster of the same name.
+    /// Accepts damaged data or a copy of nodes that had not stopped cleanly, or replaces another cluster of the same name.
     #[arg(long)]
     force: bool,
     /// Lets the cluster start without these nodes of a lost or unreachable machine.
@@ -37,8 +37,25 @@ pub(super) struct RestoreArgs {
 }
 
 pub(super) fn back_up(cluster: &Cluster, nodes: &[&Node], folder: &Path) -> Result<()> {
-    backup::back_up(cluster, nodes, folder)?;
+    let torn = backup::back_up(cluster, nodes, folder)?;
     output::say(format_args!("{} has {} of {} nodes", folder.display(), nodes.len(), cluster.nodes.len()));
+    for file in torn {
+        eprintln!("note: {file} ends with an incomplete or damaged last write, which the next start cuts off");
+    }
+    let absent = cluster.nodes.iter().filter(|node| !nodes.contains(node)).map(|node| &*node.name);
+    let (edges, others): (Vec<&str>, Vec<&str>) = absent.partition(|name| is_edge(cluster, name));
+    if !others.is_empty() {
+        eprintln!(
+            "warning: the backup lacks {}: back them up on their machines before any node starts",
+            others.join(", ")
+        );
+    }
+    for edge in edges {
+        eprintln!(
+            "warning: the backup lacks the records that wait at {edge}. Once they are delivered, only the primary's disk \
+             has them\n  to include them, stop {edge} and back it up on its machine before the primary starts"
+        );
+    }
     for role in stored_outside(cluster) {
         eprintln!("warning: the backup lacks the data of the engine for `{role}`: back it up before any node starts");
     }
@@ -65,7 +82,10 @@ pub(super) fn restore(cluster: &Cluster, nodes: &[&Node], args: &RestoreArgs) ->
     }
     let restored = backup::restore(cluster, nodes, &args.folder, time(args)?, args.force, &args.without)?;
     if !restored.verified {
-        eprintln!("warning: {} is a plain copy, so its files could not be verified", args.folder.display());
+        eprintln!(
+            "warning: {} is a plain copy, so a file that was lost from it may go unnoticed",
+            args.folder.display()
+        );
     }
     output::say(format_args!("restored {} of {} nodes", nodes.len(), cluster.nodes.len()));
     if let Some(kept) = restored.kept {
@@ -74,13 +94,45 @@ pub(super) fn restore(cluster: &Cluster, nodes: &[&Node], args: &RestoreArgs) ->
     for (edge, records) in restored.undelivered {
         report_records(&edge, records);
     }
-    for edge in args.without.iter().filter(|name| is_edge(cluster, name)) {
-        output::say(format_args!(
-            "{edge} keeps its undelivered records, and delivers them when it reaches the primary\n  \
-             if it held records at the time of the backup, stop it after that, and restore it with the same --at"
-        ));
+    for (node, carried) in restored.carried {
+        report_carried(cluster, &node, carried);
+    }
+    for node in &args.without {
+        report_left_out(cluster, node, &args.folder);
     }
     Ok(())
+}
+
+fn report_carried(cluster: &Cluster, node: &str, carried: Carried) {
+    let Some((items, _)) = cluster.store_of(node).carry else { return };
+    match carried {
+        Carried::Kept(0) => {}
+        Carried::Kept(count) => output::say(format_args!("{node} keeps the {items}: {count}")),
+        Carried::Lost => eprintln!("warning: {node} had no data of this cluster, so it cannot keep any {items}"),
+    }
+}
+
+fn report_left_out(cluster: &Cluster, node: &str, backup: &Path) {
+    if cluster.store_of(node).carry.is_some() {
+        output::say(format_args!(
+            "{node} may have the only copy of its data: admit it with `cluster replace {node} --keep-data`"
+        ));
+    }
+    if !is_edge(cluster, node) {
+        return;
+    }
+    output::say(format_args!("{node} keeps its undelivered records, and delivers them when it reaches the primary"));
+    if backup.join(node).exists() {
+        output::say(format_args!(
+            "  to add those in the backup, stop it after that, and restore it with the same --at"
+        ));
+    } else {
+        eprintln!(
+            "warning: {} lacks the records that waited at {node}. If they were delivered to a ledger that is lost, only \
+             their senders or a backup on its own machine have them",
+            backup.display()
+        );
+    }
 }
 
 fn report_records(edge: &str, records: Undelivered) {

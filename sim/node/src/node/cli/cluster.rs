@@ -7,6 +7,7 @@ use super::machine::{self, State};
 use super::replace::{self, ReplaceArgs};
 use super::{USAGE, failed, parse};
 use crate::node::cluster::{Cluster, Node};
+use crate::node::damage::Damage;
 use crate::node::edges::is_edge;
 use crate::node::identity::{self, last_run, permit};
 use crate::node::obstacles::Obstacles;
@@ -114,7 +115,7 @@ enum Command {
         #[command(flatten)]
         args: ReplaceArgs,
     },
-    /// Copies the data of the stopped cluster, with checksums.
+    /// Verifies the data of the stopped cluster, and copies it with checksums.
     #[command(after_help = "Examples:
   stormproof cluster backup monday
   stormproof cluster backup monday rcs-0 bookie-0     on each of several machines, with its nodes")]
@@ -334,7 +335,9 @@ fn status(cluster: &Cluster, nodes: &[&Node]) -> Result<()> {
         let state = machine::state_of(cluster, node);
         let path = cluster.folder(node);
         let is_up = matches!(&state, State::Up(_, status) if status.since > 0);
-        let reasons = if is_up { Obstacles::read(&path).explain(&path, &node.name) } else { Vec::new() };
+        let obstacles = if is_up { Obstacles::read(&path) } else { Obstacles::default() };
+        let mut reasons = Damage::of(&path, cluster.store_of(&node.name)).explain(&obstacles.unsaved_damage);
+        reasons.extend(obstacles.explain(&path, &node.name));
         let is_ready = state.is_ready() && reasons.is_empty();
         explanations.extend(reasons.iter().map(|reason| format!("\n  {}: {reason}", node.name)));
         if !is_ready {

@@ -29,6 +29,12 @@ pub(super) fn replace(guard: &Guard<'_>, nodes: &[&Node], args: &ReplaceArgs) ->
         }
         if let Some(kept) = identity::replace(cluster, index, args.keep_data)? {
             output::say(format_args!("the previous data of {name} is in {}", kept.display()));
+            if cluster.store_of(name).carry.is_some() {
+                eprintln!(
+                    "warning: no other node has that data: to use it, move the files in its `disk` back before {name} \
+                     starts, and repeat this command with --keep-data"
+                );
+            }
             if is_edge(cluster, name)
                 && let Ok(bytes @ 1..) = undelivered_bytes(&kept.join("disk"))
             {

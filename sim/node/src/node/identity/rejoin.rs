@@ -12,7 +12,7 @@ pub(super) fn reconcile(cluster: &Cluster, cookie: &mut Cookie, peers: &[Cookie]
     let primary = peers.iter().find(|peer| is_primary(cluster, &peer.node));
     let is_own_edge = is_edge(cluster, &cookie.node);
     if is_own_edge && let Some(joined) = primary.and_then(|primary| rejoined(cookie, primary)) {
-        let remedy = "if it held records at the time of the backup, stop it and run `cluster restore` for it";
+        let remedy = "if the backup includes this edge, stop it and run `cluster restore` for it";
         tracing::warn!(node = cookie.node, "this edge missed a restore, and joins it with all its records: {remedy}");
         *cookie = joined;
     }

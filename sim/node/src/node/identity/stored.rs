@@ -164,7 +164,7 @@ pub(crate) fn write_roster(folder: &Path, roster: &Roster) -> io::Result<()> {
 }
 
 /// Whether an actor has stored a file below `directory`.
-pub(super) fn holds_data(directory: &Path) -> bool {
+pub(crate) fn holds_data(directory: &Path) -> bool {
     for entry in directory.read_dir().into_iter().flatten().flatten() {
         let path = entry.path();
         let is_directory = entry.file_type().is_ok_and(|kind| kind.is_dir());
