@@ -6,6 +6,7 @@ use atproto::front::partial_commit;
 use atproto::identity::key::SigningKey;
 use atproto::message::Batch;
 use atproto::stream::parts::Joiner;
+use atproto::wire::verify::read_consistent;
 use atproto::wire::{Frame, verify_commit, verify_sync, without_carried_records};
 use libfuzzer_sys::fuzz_target;
 
@@ -21,7 +22,10 @@ fuzz_target!(|bytes: &[u8]| {
     assert_eq!(Frame::decode(&without_carried_records(bytes.into())).map(|it| it.seq()), Ok(frame.seq()));
     let key = SigningKey::k256(&[7; 32]).expect("it is in range").public();
     match frame {
-        Frame::Commit(event) => assert!(verify_commit(&event, &key).is_err()),
+        Frame::Commit(event) => {
+            assert!(verify_commit(&event, &key).is_err());
+            assert!(!read_consistent(&event).is_ok_and(|commit| commit.verify(&key).is_ok()));
+        }
         Frame::Sync(event) => assert!(verify_sync(&event, &key).is_err()),
         _ => {}
     }

@@ -29,7 +29,7 @@ use contract::Wall;
 pub(crate) const FUTURE_MICROSECONDS: u64 = 300_000_000;
 
 /// Whether a revision is too far ahead of the clock to be accepted.
-pub(crate) fn is_in_future(rev: Tid, now: Wall) -> bool {
+pub fn is_in_future(rev: Tid, now: Wall) -> bool {
     rev.microseconds() > u64::try_from(now.0 / 1_000).unwrap_or(0) + FUTURE_MICROSECONDS
 }
 

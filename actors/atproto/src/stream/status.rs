@@ -32,7 +32,8 @@ impl<'a> StatusRequest<'a> {
         format!("{}{PATH}{}", self.server, self.did.replace('%', "%25"))
     }
 
-    pub(crate) fn request(self) -> Subscribe {
+    /// The message that asks.
+    pub fn request(self) -> Subscribe {
         Subscribe { server: format!("{}{PATH}{}", self.server, self.did), connection: 0, cursor: None }
     }
 
@@ -42,7 +43,8 @@ impl<'a> StatusRequest<'a> {
         Batch { messages: is_active.then(|| event.encode().into()).into_iter().collect(), cursor: 0 }
     }
 
-    pub(crate) fn is_active(self, reply: &Batch) -> bool {
+    /// Whether the server has said that the account is active.
+    pub fn is_active(self, reply: &Batch) -> bool {
         let ([message], 0) = (&reply.messages[..], reply.cursor) else { return false };
         matches!(Frame::decode(message), Ok(Frame::Account(event)) if event.active && event.did == self.did)
     }

@@ -3,9 +3,9 @@
 use crate::identity::key::PublicKey;
 use crate::wire::car::{Blocks, CarError};
 use crate::wire::commit::{Commit, CommitError};
-use crate::wire::frame::{CommitEvent, SyncEvent};
+use crate::wire::frame::{Action, CommitEvent, SyncEvent};
 use crate::wire::inversion::{InversionError, undo};
-use crate::wire::mst::entries;
+use crate::wire::mst::{entries, get};
 
 /// Why a commit was rejected.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
@@ -48,6 +48,13 @@ pub enum Rejection {
 /// That comparison is left to the caller, who alone knows what came before. The signature takes most of the time, so it
 /// is checked last.
 pub fn verify_commit<'a>(event: &CommitEvent<'a>, key: &PublicKey) -> Result<Commit<'a>, Rejection> {
+    let commit = read_proven(event)?;
+    commit.verify(key)?;
+    Ok(commit)
+}
+
+/// Does all of [`verify_commit`] but the check of the signature.
+pub fn read_proven<'a>(event: &CommitEvent<'a>) -> Result<Commit<'a>, Rejection> {
     if event.too_big || event.rebase {
         return Err(Rejection::Deprecated);
     }
@@ -56,7 +63,25 @@ pub fn verify_commit<'a>(event: &CommitEvent<'a>, key: &PublicKey) -> Result<Com
     if undo(&blocks, commit.data, &event.ops)? != prev_data {
         return Err(Rejection::PrevData);
     }
-    commit.verify(key)?;
+    Ok(commit)
+}
+
+/// Like [`read_proven`], for a `#commit` without `prevData`. The tree must bear out each op, but may have other changes too.
+pub fn read_consistent<'a>(event: &CommitEvent<'a>) -> Result<Commit<'a>, Rejection> {
+    if event.too_big || event.rebase {
+        return Err(Rejection::Deprecated);
+    }
+    let (blocks, commit) = read_root(event)?;
+    for op in &event.ops {
+        let error = match (op.cid, get(&blocks, &commit.data, op.path).map_err(InversionError::Tree)?) {
+            _ if op.cid.is_none() != (op.action == Action::Delete) => InversionError::Cids,
+            (None, Some(_)) => InversionError::Present,
+            (Some(cid), found) if found != Some(cid) => InversionError::Absent,
+            (Some(cid), _) if blocks.get(&cid).is_none() => InversionError::Record(cid),
+            _ => continue,
+        };
+        return Err(error.into());
+    }
     Ok(commit)
 }
 
@@ -79,9 +104,14 @@ pub fn verify_first<'a>(event: &CommitEvent<'a>, key: &PublicKey) -> Result<Comm
 
 /// Verifies a `#sync` with the account's key. The result says which repository the consumer must fetch.
 pub fn verify_sync<'a>(event: &SyncEvent<'a>, key: &PublicKey) -> Result<Commit<'a>, Rejection> {
-    let commit = read_commit(&Blocks::read(event.blocks)?, event.did, event.rev)?;
+    let commit = read_sync(event)?;
     commit.verify(key)?;
     Ok(commit)
+}
+
+/// Does all of [`verify_sync`] but the check of the signature.
+pub fn read_sync<'a>(event: &SyncEvent<'a>) -> Result<Commit<'a>, Rejection> {
+    read_commit(&Blocks::read(event.blocks)?, event.did, event.rev)
 }
 
 /// Reads the blocks of an event, and the commit that it is about.
