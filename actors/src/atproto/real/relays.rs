@@ -7,11 +7,12 @@
 use super::admission::Pools;
 use super::dial::Reach;
 use super::directory::Directory;
+use super::listing::Listing;
 use super::servers;
 use super::service::{Client, Service, probe};
 use super::upstream::{Server, UpstreamError, connect};
 use anyhow::Error;
-use atproto::message::{Ask, Host, Hosts, Standing, Subscribe};
+use atproto::message::{Ask, Host, Hosts, Repos, Standing, Subscribe};
 use atproto::stream::parts::fitting;
 use atproto::wire::Frame;
 use component::{ReplyMessage, RequestMessage};
@@ -63,6 +64,8 @@ pub enum Done {
     Hosts(Addr<ReplyMessage<Hosts>>, ReplyMessage<Hosts>),
     /// A request to the relay has failed.
     Failed(String),
+    /// Its accounts.
+    Repos(Addr<ReplyMessage<Repos>>, ReplyMessage<Repos>),
 }
 message!(Done = "atproto.relays/1");
 
@@ -73,6 +76,8 @@ pub enum Question {
     Ask(RequestMessage<Ask>),
     /// See [`Inbox`].
     Hosts(RequestMessage<Hosts>),
+    /// See [`Inbox`].
+    Repos(RequestMessage<Repos>),
 }
 
 host::gateway! {
@@ -85,6 +90,8 @@ host::gateway! {
         Ask(RequestMessage<Ask>) => Question::Ask,
         /// Lists the relay's servers.
         Hosts(RequestMessage<Hosts>) => Question::Hosts,
+        /// Lists the relay's accounts.
+        Repos(RequestMessage<Repos>) => Question::Repos,
     }
     reports {
         /// From the thread that reads the stream.
@@ -103,6 +110,7 @@ fn on_done(_: &mut Gateway, done: Done, ctx: &mut Context<'_, Gateway>) -> Resul
         Done::Hosts(reply_to, ReplyMessage { id, answer }) => {
             ctx.send(reply_to, ReplyMessage { id, answer: fitting(answer, ctx.message_bytes_max()) });
         }
+        Done::Repos(reply_to, answered) => ctx.send(reply_to, answered),
         Done::Failed(why) => ctx.mark(mark!("relays.failed", why = why)),
     }
     Ok(())
@@ -124,8 +132,11 @@ async fn serve(Config { address, reach, door: mailbox }: Config, mut requests: R
     tokio::spawn(probe(relay.http.clone(), "/xrpc/_health", mailbox.health().clone()));
     let shared = Arc::new(Shared::default());
     let pools = Pools::default();
+    let bytes_max = requests.message_bytes_max;
     while let Some(question) = requests.recv().await {
-        let (Question::Ask(RequestMessage { id, .. }) | Question::Hosts(RequestMessage { id, .. })) = &question;
+        let (Question::Ask(RequestMessage { id, .. })
+        | Question::Hosts(RequestMessage { id, .. })
+        | Question::Repos(RequestMessage { id, .. })) = &question;
         let Some(place) = pools.enter("relay", OPEN_MAX, *id) else { continue };
         let relay = relay.clone();
         let shared = Arc::clone(&shared);
@@ -138,6 +149,10 @@ async fn serve(Config { address, reach, door: mailbox }: Config, mut requests: R
                     .map(|answer| Done::Answered(reply_to, ReplyMessage { id, answer })),
                 Question::Hosts(RequestMessage { id, reply_to, question }) => {
                     hosts(&relay.http, &question).await.map(|answer| Done::Hosts(reply_to, ReplyMessage { id, answer }))
+                }
+                Question::Repos(RequestMessage { id, reply_to, question }) => {
+                    let repos = shared.listing.repos(&relay.http, &question, bytes_max).await;
+                    repos.map(|answer| Done::Repos(reply_to, ReplyMessage { id, answer }))
                 }
             };
             mailbox.put(done.unwrap_or_else(|error| Done::Failed(format!("{error:#}"))));
@@ -175,6 +190,7 @@ struct Shared {
     hosts: Mutex<BTreeMap<String, (Instant, Standing)>>,
     /// When the last look at the end of the stream began, and its result.
     head: Mutex<Option<(Instant, Result<u64, String>)>>,
+    listing: Listing,
 }
 
 impl Shared {
