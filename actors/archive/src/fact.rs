@@ -11,6 +11,8 @@ component::facts! {
         Unsure { seq: u64, did: String } = "archive.unsure",
         /// The relay no longer had everything that the archive has missed.
         Missed {} = "archive.missed",
+        /// The archive has not stored a commit, because it could not verify it.
+        Rejected { did: String, commit: u64, why: String } = "archive.rejected",
         /// A reader asks.
         Asks { id: u64 } = "reader.asks",
         /// A reader has got the record, or learned that there is none (`cid` 0), as far as the archive can tell without the

@@ -30,6 +30,8 @@ pub const METRICS: &[Role] = &[Role {
             "events that were invalid or beyond the protocol's limits",
             &["archive.broken"],
         ),
+        count("archive_events_refused", "commits and `#sync` events that failed verification", &["archive.rejected"]),
+        count("archive_lookups_failed", "failed attempts to look up a key", &["archive.lookup_failed"]),
         count(
             "archive_segments_compacted",
             "segments that were rewritten without deleted records",

@@ -8,6 +8,7 @@ use crate::repair::{self, Repairs};
 use crate::replay;
 use atproto::message::{Replay, Repos, Resolve, Subscribe};
 use atproto::repair::ChunkRequest;
+use atproto::stream::status::StatusRequest;
 use component::{Ctx, Reply, Request, Service};
 use contract::{Duration, Halt, mark};
 use std::sync::Arc;
@@ -17,7 +18,7 @@ const PAUSE: Duration = Duration::from_secs(1);
 /// The pause between two rounds in which repairs start.
 const REPAIR_PAUSE: Duration = Duration::from_millis(200);
 /// The pause between two steps of a repair or of maintenance, in which messages are handled.
-const WORK_PAUSE: Duration = Duration::from_millis(1);
+pub(crate) const WORK_PAUSE: Duration = Duration::from_millis(1);
 
 component::config! {
     /// Configuration of an archive node.
@@ -42,7 +43,7 @@ component::hears! {
         Replay(Request<Replay>),
         /// From the relay, for a survey.
         Repos(Reply<Repos>),
-        /// From the directory, for a repair.
+        /// From the directory.
         Resolved(Reply<Resolve>),
     }
 }
@@ -58,6 +59,10 @@ pub enum Timer {
     Repair,
     /// Do the next step of maintenance or of a running repair.
     Work,
+    /// Store the next batch that is verified.
+    Verify,
+    /// Repeat the lookups that got an error page.
+    Lookup,
 }
 
 /// An archive node.
@@ -94,9 +99,13 @@ impl Service for Node {
             Heard::Batch(reply) if ChunkRequest::of(&reply.question).is_some() => {
                 self.repairs.on_chunk(reply, store, ctx)?;
             }
+            Heard::Batch(reply) if StatusRequest::of(&reply.question).is_some() => {
+                self.repairs.on_status(&reply, &mut self.keeper, ctx)?;
+            }
             Heard::Batch(reply) => self.keeper.on_batch(reply, ctx)?,
             Heard::Repos(reply) => self.repairs.on_page(reply, &mut self.keeper, ctx)?,
-            Heard::Resolved(reply) => self.repairs.on_home(reply, store, ctx)?,
+            Heard::Resolved(reply) if self.keeper.screen.has_sent(reply.id) => self.keeper.on_key(reply, ctx)?,
+            Heard::Resolved(reply) => self.repairs.on_home(reply, &mut self.keeper, ctx)?,
             // Readers ask again.
             _ if store.is_behind() => ctx.mark(mark!("archive.behind")),
             Heard::Read(Request { call, question }) => {
@@ -118,6 +127,8 @@ impl Service for Node {
     fn wake(&mut self, timer: Timer, ctx: &mut Ctx<'_, Self>) -> Result<(), Halt> {
         match timer {
             Timer::Reconnect => self.keeper.reconnect(ctx),
+            Timer::Verify => self.keeper.store_verified(ctx)?,
+            Timer::Lookup => self.keeper.screen.repeat_lookups(ctx),
             Timer::Repair => self.repairs.step(&mut self.keeper, ctx)?,
             Timer::Work if self.is_turn_of_repairs() => self.repairs.work(&mut self.keeper, ctx)?,
             Timer::Work => self.keeper.tend(ctx)?,
@@ -130,7 +141,7 @@ impl Service for Node {
             }
         }
         self.schedule_work(false, ctx);
-        if matches!(timer, Timer::Repair | Timer::Work) {
+        if matches!(timer, Timer::Repair | Timer::Work | Timer::Verify) {
             self.continue_repairs(ctx);
         }
         Ok(())

@@ -18,6 +18,11 @@ pub fn is_repair(frame: &Frame<'_>) -> bool {
     frame.seq() == Some(REPAIR_SEQ)
 }
 
+/// Whether a message is the notice that events are missing before the next one.
+pub fn is_outdated_cursor(message: &[u8]) -> bool {
+    matches!(Frame::decode(message), Ok(Frame::Info(notice)) if notice.name == "OutdatedCursor")
+}
+
 /// The effect of a message on earlier messages of its account.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Effect {
@@ -65,6 +70,14 @@ pub struct Head {
 /// How an account stands after a message, if the message says so.
 pub fn head(frame: &Frame<'_>) -> Option<Head> {
     head_in(frame, &blocks(frame)?)
+}
+
+/// The revision that a commit or a `#sync` states.
+pub fn revision<'f>(frame: &Frame<'f>) -> Option<&'f str> {
+    match frame {
+        Frame::Commit(CommitEvent { rev, .. }) | Frame::Sync(SyncEvent { rev, .. }) => Some(rev),
+        _ => None,
+    }
 }
 
 /// The blocks of a commit or a `#sync`. Reading hashes them all, so callers that need them twice keep them.

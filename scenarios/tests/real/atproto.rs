@@ -201,10 +201,10 @@ fn the_cursor_does_not_pass_an_event_that_could_not_be_printed() {
 
 #[test]
 fn an_output_replaces_neither_the_archive_nor_the_cluster_file() {
-    let here = Running::prepare("proofs", &[], "");
+    let (world, here) = (World::begin(false), Running::prepare("proofs", &[], ""));
     let mut account = Account::new([[1; 32], [2; 32]], "anna.test".to_owned(), 0, tid(0));
     std::fs::write(here.folder.join("stream"), events(&mut account).concat()).unwrap();
-    here.check(&["archive", "ingest", "stream", "--seal", "--dir", "a"], 0);
+    here.check(&["archive", "ingest", "stream", "--seal", "--dir", "a", "--directory", &world.directory], 0);
     for entry in here.folder.join("a").read_dir().unwrap() {
         here.check(&["archive", "prove", "9", entry.unwrap().path().to_str().unwrap(), "--dir", "a"], 2);
     }

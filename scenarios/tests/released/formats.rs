@@ -135,7 +135,7 @@ fn a_workspace_accepts_a_cursor_with_a_checksum() {
 fn an_archive_keeps_its_pending_repairs() {
     let sandbox = Sandbox::copy_of(THIRD, "repairs");
     let archive = stormproof_systems::archive::real::folder::Folder::open(&sandbox.folder.join("archive")).unwrap();
-    assert_eq!((archive.last_gap(), archive.is_surveyed()), (45, true));
+    assert_eq!((archive.last_gap(), archive.store().is_surveyed()), (45, true));
     assert_eq!(
         Vec::from_iter(archive.out_of_step()),
         ["did:plc:kui42gmq4dmfniguiq23fww2", "did:plc:wgspsea7g7zhjpujcegjhr5h", "did:plc:xxtz7i2munasjcsuswkf5cet"]

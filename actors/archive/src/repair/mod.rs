@@ -18,7 +18,7 @@ mod task;
 #[cfg(test)]
 mod tests;
 
-pub(crate) use config::Config;
+pub(crate) use config::{Config, Optional};
 
 use crate::budget::{Budget, STEP_WORK};
 use crate::keeper::Keeper;
@@ -32,7 +32,6 @@ use atproto::stream::gateway_index;
 use backfill::Backfiller;
 use check::Checked;
 use component::{Ctx, Reply, once};
-use config::Optional;
 use contract::{Duration, Halt, Time, limit, mark};
 use patch::{Envelope, Patch};
 use queues::{Home, Queues};
@@ -97,6 +96,8 @@ struct Task {
 struct Seat {
     server: String,
     since: Time,
+    /// The suspicions that the fetch can clear: those that were raised before it.
+    suspicions: u64,
 }
 
 /// Scheduling.
@@ -132,6 +133,7 @@ impl Repairs {
     pub fn is_busy(&self, store: &Store) -> bool {
         !self.ended.is_empty()
             || self.tasks.values().any(|task| task.stage.is_runnable())
+            || self.surveyor.is_busy()
             || self.backfiller.is_busy(store)
     }
 
@@ -205,7 +207,8 @@ impl Repairs {
                     self.lane(is_urgent).schedule.finish(&did);
                     continue;
                 }
-                let seat = Some(Seat { server: home.server.clone(), since: ctx.now() });
+                let seat =
+                    Some(Seat { server: home.server.clone(), since: ctx.now(), suspicions: store.marks.suspicions });
                 let is_fresh = ctx.now() < home.found_at + limit!(ctx, HOME_LIFETIME, Duration::from_millis(1));
                 let stage =
                     if is_fresh { download(&self.config, &did, home, ctx) } else { look_up(&self.config, &did, ctx) };
@@ -231,7 +234,7 @@ impl Repairs {
     fn request_pages(&mut self, keeper: &mut Keeper, ctx: &mut Ctx<'_, Node>) -> Result<(), Halt> {
         let Optional(Some(relay)) = self.config.relay else { return Ok(()) };
         if !self.config.planted.has(Defect::NoSurvey) {
-            self.surveyor.step(relay, keeper, ctx);
+            self.surveyor.step(relay, keeper, ctx)?;
         }
         if self.config.backfill.0 { self.backfiller.step(relay, keeper, ctx) } else { Ok(()) }
     }
@@ -243,12 +246,29 @@ impl Repairs {
         if self.backfiller.has_sent(reply.id) {
             self.backfiller.on_page(reply, &mut keeper.store, ctx)?;
         } else {
-            self.surveyor.on_page(reply, keeper, ctx)?;
+            self.surveyor.on_page(reply, &self.config, keeper, ctx)?;
         }
         self.request_pages(keeper, ctx)
     }
 
-    pub fn on_home(&mut self, reply: Reply<Resolve>, store: &mut Store, ctx: &mut Ctx<'_, Node>) -> Result<(), Halt> {
+    pub fn on_status(
+        &mut self,
+        reply: &Reply<Subscribe>,
+        keeper: &mut Keeper,
+        ctx: &mut Ctx<'_, Node>,
+    ) -> Result<(), Halt> {
+        self.surveyor.unlisted.on_status(reply, keeper, ctx)
+    }
+
+    pub fn on_home(&mut self, reply: Reply<Resolve>, keeper: &mut Keeper, ctx: &mut Ctx<'_, Node>) -> Result<(), Halt> {
+        if self.surveyor.unlisted.has_sent(reply.id) {
+            return self.surveyor.unlisted.on_home(&reply, &self.config, keeper, ctx);
+        }
+        if !self.tasks.get(&reply.question.did).is_some_and(|task| matches!(task.stage, Stage::Lookup)) {
+            // A survey that has started over no longer waits for this.
+            return Ok(());
+        }
+        let store = &mut keeper.store;
         let home = reply.answer.flatten().and_then(|document| reply.question.home(&document));
         let did = reply.question.did;
         let is_found = self.config.servers.0.is_some() && !ctx.choose("archive.lookup_fails");
@@ -314,6 +334,9 @@ impl Repairs {
         let budget = &mut Budget(limit!(ctx, STEP_WORK, 20));
         let runnable = self.tasks.iter_mut().filter(|(_, task)| task.stage.is_runnable());
         let Some((did, task)) = runnable.min_by_key(|(_, task)| (!task.is_urgent, task.last_turn)) else {
+            if let (true, Optional(Some(relay))) = (self.surveyor.is_busy(), &self.config.relay) {
+                return self.surveyor.unlisted.advance(*relay, &mut keeper.store, ctx);
+            }
             while self.backfiller.is_busy(&keeper.store) && !budget.is_spent() {
                 self.backfiller.advance(&mut keeper.store, budget, ctx)?;
             }
@@ -347,7 +370,9 @@ impl Repairs {
         let did = mark.did.clone();
         let Some(task) = self.tasks.get_mut(&did) else { return Ok(()) };
         let has_fetched = task.seat.is_some();
-        let is_in_step = checked.is_in_step(&mark.rev);
+        let cleared = task.seat.as_ref().map_or(0, |seat| seat.suspicions);
+        let is_suspect = store.marks.suspects.get(&did).is_some_and(|suspicion| *suspicion > cleared);
+        let is_in_step = checked.is_in_step(&mark.rev) && !is_suspect;
         let is_inactive = store.is_inactive(&did, &mut ctx.disk())?;
         // If nothing of an inactive account is stored, its activation is enough to have it fetched.
         let is_settled = is_in_step || is_inactive && !checked.has_commits;
@@ -366,6 +391,8 @@ impl Repairs {
             self.finish(&did, ctx);
         } else if is_in_step {
             self.postpone(&did, None, store, ctx)?;
+        } else if has_fetched && is_suspect {
+            self.postpone(&did, Some(PAUSE), store, ctx)?;
         } else if has_fetched {
             let error = FetchError::Transient("the repository is out of date, or has an oversized record".to_owned());
             self.fail(&did, &error, store, ctx)?;

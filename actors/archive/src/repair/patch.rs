@@ -237,7 +237,7 @@ impl Patch {
         let Some(head) = self.holdings.head.as_ref().filter(|head| head.rev >= self.head.rev) else {
             return self.signature.clone();
         };
-        // The relay has verified the head's signature, which covers this hash and so every record.
+        // The head's signature was verified on arrival. It covers this hash and so every record.
         if self.target.root != head.tree {
             return Err(FetchError::Transient("the repository does not lead to the account's last commit".to_owned()));
         }

@@ -96,6 +96,18 @@ impl Segment {
         Ok(places)
     }
 
+    /// The accounts of the shards that are not excluded.
+    pub(crate) fn accounts(&mut self, disk: &mut Disk<'_>) -> Result<Vec<String>, SegmentError> {
+        let mut accounts = Vec::new();
+        for shard in 0..self.manifest.shards.len() {
+            if !self.excluded.contains(&shard) {
+                accounts.extend(self.index(shard, disk)?.clusters.iter().map(|cluster| cluster.did.clone()));
+            }
+        }
+        accounts.dedup();
+        Ok(accounts)
+    }
+
     /// The clusters of an account.
     ///
     /// # Errors

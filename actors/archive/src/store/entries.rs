@@ -4,6 +4,7 @@ use super::Metadata;
 use super::accounts::Stored;
 use super::catalog::Loss;
 use super::marks::{Backfill, Mark, Survey};
+use super::provenance::Provenance;
 use contract::codec::BODY_MAX;
 use contract::{Blob, Disk};
 use log::{Failure, Log};
@@ -54,6 +55,12 @@ pub(super) enum Entry {
     Backfill(Backfill),
     /// Messages without a manifest, within a checkpoint. They may come back as several segments.
     LostRange { first_seq: u64, last_seq: u64, since: u64 },
+    /// What is known about the input. It precedes the messages that it describes, and checkpoints repeat it.
+    Provenance(Provenance),
+    /// A marked account must be fetched, even if its stored records make up its stored commit. Checkpoints repeat it.
+    Suspect(String),
+    /// The stream was read up to this event, which is not stored.
+    Cursor(u64),
 }
 
 /// The last erasure.
@@ -78,7 +85,8 @@ impl Entry {
     fn len_max(&self) -> usize {
         let contents = match self {
             Entry::Message(_, bytes) | Entry::Part { bytes, .. } => bytes.len(),
-            Entry::Off(did) | Entry::Unmarked(did) => did.len(),
+            Entry::Off(did) | Entry::Unmarked(did) | Entry::Suspect(did) => did.len(),
+            Entry::Provenance(provenance) => provenance.len_max(),
             Entry::Accounts(stored) => stored.len_max(),
             Entry::Backfill(backfill) => backfill.cursor.as_ref().map_or(0, String::len),
             Entry::Marked(mark) | Entry::Deferred(mark) => mark.did.len() + mark.rev.len(),
@@ -175,7 +183,7 @@ impl Recovered {
                 self.has_leftovers |= self.tail.len() > self.pending_marks.len();
                 self.tail = std::mem::take(&mut self.pending_marks);
             }
-            Entry::Marked(_) | Entry::Survey(_) | Entry::Backfill(_) => {
+            Entry::Marked(_) | Entry::Survey(_) | Entry::Backfill(_) | Entry::Provenance(_) | Entry::Suspect(_) => {
                 self.pending_marks.push(entry.clone());
                 self.tail.push(entry);
             }
@@ -191,6 +199,7 @@ impl Recovered {
             Entry::Message(..)
             | Entry::Anew
             | Entry::Gap
+            | Entry::Cursor(_)
             | Entry::Erased(_)
             | Entry::Unmarked(_)
             | Entry::Deferred(_) => {

@@ -38,6 +38,7 @@ impl Store {
             let mut deferred = self.status(did, disk)?.deferred;
             if effect == Effect::Delete {
                 self.marks.remove(did);
+                self.marks.suspects.remove(did);
                 deferred = None;
             }
             self.accounts.set_status(did, Status { is_inactive, deferred });

@@ -4,7 +4,7 @@ use super::entries::Entry;
 use super::{News, Store, StoreError};
 use crate::budget::Budget;
 use crate::rules::{self, Effect, Head};
-use crate::segment::Message;
+use crate::segment::{Message, Segment};
 use atproto::wire::{Cid, Frame};
 use contract::{Blob, Disk};
 use std::collections::{BTreeMap, BTreeSet};
@@ -151,6 +151,16 @@ impl Store {
             }
         }
         Ok(false)
+    }
+
+    /// The accounts of the segment or window that follows a message, and the last message of that.
+    pub(crate) fn accounts_after(&mut self, seq: u64, disk: &mut Disk<'_>) -> Result<(Vec<String>, u64), StoreError> {
+        let index = self.catalog.first_after(seq);
+        if index >= self.catalog.len() {
+            return Ok((self.window.accounts().cloned().collect(), self.last()));
+        }
+        let accounts = self.catalog.read_intact(index, self.metadata.next_seq, disk, Segment::accounts)?;
+        Ok((accounts.unwrap_or_default(), self.catalog.seqs(index).1))
     }
 
     /// Takes a message that the archive has made itself. Like [`Store::add`], it is followed by [`Store::tend`].

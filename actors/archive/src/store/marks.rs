@@ -4,17 +4,26 @@
 //! |---|---|---|
 //! | urgent | it is *deferred* to the table of accounts, and readers are still warned | a survey, or the account's next commit or activation |
 //! | of the backfill | it is dropped | the backfill's next pass |
+//!
+//! A mark ends without a fetch if the stored records make up the stored commit. That says nothing about a *suspect*: an account
+//! that may have a later commit, of which no trustworthy revision is known.
 
 use super::accounts::Status;
 use super::entries::Entry;
 use super::{Limits, Store, StoreError};
 use crate::rules::{self, Head};
-use crate::segment::Subject;
+use crate::segment::{Message, Subject};
+use crate::verifier::{Reason, Verdict};
+use atproto::identity::syntax::Tid;
 use atproto::wire::Frame;
 use atproto::wire::mst::Tree;
 use contract::Disk;
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
+
+/// The messages that date the archive's beginning, and how far visible ones are searched for.
+const SAMPLE: u32 = 100;
+const SEARCHED_MAX: u64 = 100_000;
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Mark {
@@ -62,8 +71,15 @@ pub struct BackfillProgress {
 
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Marks {
-    /// Only a node that repairs accounts checks their chains.
+    /// Whether the chains of commits are checked.
     pub is_checking: bool,
+    /// Whether nobody repairs accounts. A mark then stays for good, so it is set only for records that may be out of date.
+    is_offline: bool,
+    /// The suspects, each with the value of `suspicions` when it last became one.
+    pub suspects: BTreeMap<String, u64>,
+    pub suspicions: u64,
+    /// The result of [`Store::first_revision`], once it is final.
+    first_revision: Option<String>,
     pub accounts: BTreeMap<String, Mark>,
     /// Whether accounts are marked for the records that they wrote before the archive's time.
     pub is_backfilling: bool,
@@ -98,7 +114,23 @@ impl Marks {
     pub(super) fn checkpoint(&self, gap: u64) -> impl Iterator<Item = Entry> {
         let survey = (self.survey != Marks::implied(gap, self.limits).survey).then_some(Entry::Survey(self.survey));
         let backfill = (self.backfill != Backfill::default()).then(|| Entry::Backfill(self.backfill.clone()));
-        self.accounts.values().cloned().map(Entry::Marked).chain(survey).chain(backfill)
+        let suspects = self.suspects.keys().cloned().map(Entry::Suspect);
+        self.accounts.values().cloned().map(Entry::Marked).chain(survey).chain(backfill).chain(suspects)
+    }
+
+    pub(super) fn suspect(&mut self, did: String) {
+        self.suspicions += 1;
+        self.suspects.insert(did, self.suspicions);
+    }
+
+    /// The entries that make an account a suspect.
+    fn suspect_entries(&mut self, did: &str) -> Vec<Entry> {
+        let has_room = self.suspects.len() < self.limits.marked_max || self.suspects.contains_key(did);
+        // Without room, the next survey finds the account's revision.
+        self.had_overflow |= !has_room;
+        let suspicion = if has_room { Entry::Suspect(did.to_owned()) } else { Entry::Survey(Survey::Heads) };
+        let mark = Mark { did: did.to_owned(), rev: String::new(), is_urgent: true };
+        [suspicion].into_iter().chain(self.entries(mark)).collect()
     }
 
     /// Each kind of mark has its own room, so the backfill cannot displace an urgent one.
@@ -180,6 +212,12 @@ impl Store {
         self.marks.is_checking = true;
     }
 
+    /// Like [`Store::check_chains`], for a store whose accounts nobody repairs.
+    pub fn check_chains_offline(&mut self) {
+        self.marks.is_checking = true;
+        self.marks.is_offline = true;
+    }
+
     /// The accounts whose records may differ from their repositories, because their repair is pending.
     pub fn out_of_step(&self) -> impl Iterator<Item = &str> {
         self.marks.accounts.keys().map(String::as_str)
@@ -192,11 +230,18 @@ impl Store {
 
     /// The message after which a replay may start. Before a new beginning, the relay's numbers meant other events.
     pub(crate) fn replay_start(&self) -> u64 {
-        if self.is_surveyed() && !self.metadata.is_anew { 0 } else { self.metadata.gap }
+        let gap = if self.is_surveyed() && !self.metadata.is_anew { 0 } else { self.metadata.gap };
+        gap.max(self.provenance.unordered_until.min(self.last()))
     }
 
     pub(crate) fn mark(&mut self, marks: Vec<Mark>, disk: &mut Disk<'_>) -> Result<(), StoreError> {
         let entries = marks.into_iter().flat_map(|mark| self.marks.entries(mark)).collect();
+        self.commit(entries, disk)
+    }
+
+    /// Has an account fetched, although no later revision of it is known.
+    pub(crate) fn suspect(&mut self, did: &str, disk: &mut Disk<'_>) -> Result<(), StoreError> {
+        let entries = self.marks.suspect_entries(did);
         self.commit(entries, disk)
     }
 
@@ -242,6 +287,14 @@ impl Store {
         Ok(())
     }
 
+    pub(super) fn apply_unmarking(&mut self, did: &str, disk: &mut Disk<'_>) -> Result<(), StoreError> {
+        self.marks.remove(did);
+        if self.marks.suspects.contains_key(did) && self.status(did, disk)?.deferred.is_none() {
+            self.marks.suspects.remove(did);
+        }
+        Ok(())
+    }
+
     pub(super) fn apply_deferral(&mut self, mark: Mark, disk: &mut Disk<'_>) -> Result<(), StoreError> {
         let Mark { did, rev, .. } = self.absorb_earlier(mark, disk)?;
         let status = Status { deferred: Some(rev), ..self.status(&did, disk)? };
@@ -268,10 +321,64 @@ impl Store {
         self.commit(vec![Entry::Survey(Survey::Nothing)], disk)
     }
 
+    /// A revision from the time at which the archive began: the median of its first commits, unless they are postdated.
+    fn first_revision(&mut self, disk: &mut Disk<'_>) -> Result<Option<String>, StoreError> {
+        if self.marks.first_revision.is_some() {
+            return Ok(self.marks.first_revision.clone());
+        }
+        let mut first = Vec::new();
+        let mut after = 0;
+        while first.is_empty() && after < self.last().min(SEARCHED_MAX) {
+            first = self.messages(after, SAMPLE, disk)?.0;
+            after += u64::from(SAMPLE);
+        }
+        let rev = |message: &Message| match Frame::decode(&message.bytes) {
+            Ok(Frame::Commit(event)) if event.seq != rules::REPAIR_SEQ => Tid::parse(event.rev).ok(),
+            _ => None,
+        };
+        let mut revs: Vec<Tid> = first.iter().filter_map(rev).collect();
+        revs.sort_unstable();
+        let arrival = first.first().and_then(|message| Tid::new(message.time_us, 0));
+        let median = revs.get(revs.len().saturating_sub(1) / 2).copied();
+        let earliest = median.into_iter().chain(arrival).min().map(|rev| rev.to_string());
+        self.marks.first_revision = earliest.clone().filter(|_| after <= self.last());
+        Ok(earliest)
+    }
+
+    /// Whether the stream should have brought a commit of that revision. Unless the backfill fetches every account, the
+    /// archive must then fetch this one.
+    pub(crate) fn has_missed(&mut self, rev: &str, disk: &mut Disk<'_>) -> Result<bool, StoreError> {
+        if self.marks.is_backfilling || self.marks.is_offline {
+            return Ok(false);
+        }
+        Ok(self.first_revision(disk)?.is_some_and(|first| *first < *rev))
+    }
+
+    /// The entries for a commit or `#sync` that is not stored. It may be genuine all the same, and may delete records.
+    pub(super) fn doubt_account(
+        &mut self,
+        frame: &Frame<'_>,
+        reason: Reason,
+        unapplied: &Unapplied,
+        disk: &mut Disk<'_>,
+    ) -> Result<Vec<Entry>, StoreError> {
+        let did = Subject::in_frame(frame).did;
+        let is_suspect = match self.last_head(did, unapplied, disk)? {
+            Some(last) => reason == Reason::Superseded || rules::revision(frame) > Some(&*last.rev),
+            None => self.may_miss_heads() || matches!(reason, Reason::Signature | Reason::Unresolved | Reason::Future),
+        };
+        Ok(if is_suspect { self.marks.suspect_entries(did) } else { Vec::new() })
+    }
+
+    fn last_head(&mut self, did: &str, unapplied: &Unapplied, disk: &mut Disk<'_>) -> Result<Option<Head>, StoreError> {
+        unapplied.heads.get(did).map_or_else(|| self.head(did, u64::MAX, disk), |last| Ok(Some(last.clone())))
+    }
+
     /// Adds a mark to `entries` if the event does not follow from its account's last one. Returns whether the event is new.
     pub(super) fn check_chain(
         &mut self,
         bytes: &[u8],
+        verdict: Verdict,
         unapplied: &mut Unapplied,
         entries: &mut Vec<Entry>,
         disk: &mut Disk<'_>,
@@ -284,7 +391,7 @@ impl Store {
             }
             if !event.active {
                 unapplied.off.insert(did);
-            } else if self.is_inactive(&did, disk)? || unapplied.off.contains(&did) {
+            } else if !self.marks.is_offline && (self.is_inactive(&did, disk)? || unapplied.off.contains(&did)) {
                 // It may return from a deletion, and its repository could not be fetched meanwhile.
                 let is_urgent = self.status(&did, disk)?.deferred.is_some()
                     || unapplied.heads.contains_key(&did)
@@ -295,10 +402,7 @@ impl Store {
             return Ok(true);
         }
         let Some(head) = rules::head(&frame) else { return Ok(true) };
-        let last = match unapplied.heads.get(&did) {
-            Some(last) => Some(last.clone()),
-            None => self.head(&did, u64::MAX, disk)?,
-        };
+        let last = self.last_head(&did, unapplied, disk)?;
         // A repair may have overtaken the stream, and a restored relay repeats commits. They would bring back deleted records.
         let is_commit = matches!(frame, Frame::Commit(_));
         if last.as_ref().is_some_and(|last| head.rev < last.rev || head.rev == last.rev && is_commit) {
@@ -309,19 +413,21 @@ impl Store {
         let follows = match &frame {
             Frame::Commit(event) if event.too_big => false,
             Frame::Commit(event) if event.prev_data.is_some() => event.prev_data == Some(tree),
-            Frame::Commit(event) => event.since == last.as_ref().map(|last| &*last.rev),
+            // Without `prevData`, a stranger may have removed operations.
+            Frame::Commit(event) if verdict == Verdict::Trusted => event.since == last.as_ref().map(|last| &*last.rev),
             _ => head.tree == tree,
         };
         // A relay sends a `#sync` for an account whose commits it has left out. Without a backfill, nothing else fetches them.
-        let is_requested = !is_commit && !self.marks.is_backfilling && head.tree != empty();
+        let is_requested = !is_commit && !self.marks.is_backfilling && !self.marks.is_offline && head.tree != empty();
         if !follows || is_requested {
-            let is_urgent = is_requested || last.is_some() || self.may_miss_heads();
+            let since = if let Frame::Commit(event) = &frame { event.since.unwrap_or_default() } else { "" };
+            let is_urgent = is_requested || last.is_some() || self.may_miss_heads() || self.has_missed(since, disk)?;
             entries.extend(self.marks.entries(Mark { did: did.clone(), rev: head.rev.clone(), is_urgent }));
         } else if !self.is_surveyed()
             && self.marks.has_room(true)
             && let Some(rev) = self.status(&did, disk)?.deferred
         {
-            // Another operator's relay answers no survey, so a commit must bring a deferred mark back too.
+            // A survey may take hours, so a commit brings a deferred mark back too.
             entries.push(Entry::Marked(Mark { did: did.clone(), rev, is_urgent: true }));
         }
         unapplied.heads.insert(did, head);

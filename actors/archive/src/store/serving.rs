@@ -86,7 +86,7 @@ impl Store {
         let (what, missing) = match request {
             Read::Record { did, path } => {
                 let (message, missing) = self.record(did, path, disk)?;
-                (What::Message(message), missing)
+                (What::Message(message.map(|(_, bytes)| bytes)), missing)
             }
             Read::Stream { after, count } => {
                 let end = self.end_of(*after, *count);
@@ -135,15 +135,23 @@ impl Store {
         Ok(len?.unwrap_or(0))
     }
 
-    /// The commit with the record's current version. Earlier ones are hidden, so the latest one decides.
-    fn record(&mut self, did: &str, path: &str, disk: &mut Disk<'_>) -> Result<(Option<Blob>, Missing), StoreError> {
+    /// The commit with the record's current version, and its number. Earlier ones are hidden, so the latest one decides.
+    ///
+    /// # Errors
+    /// The disk refuses.
+    pub fn record(
+        &mut self,
+        did: &str,
+        path: &str,
+        disk: &mut Disk<'_>,
+    ) -> Result<(Option<(u64, Blob)>, Missing), StoreError> {
         if self.is_inactive(did, disk)? {
             return Ok((None, Vec::new()));
         }
         for (message, hidden) in self.window.of(did) {
             let subject = Subject::of(&message.bytes).map_err(AddError::Frame)?;
             if let Some(index) = subject.paths.iter().position(|it| *it == path) {
-                return Ok(((!hidden[index]).then(|| shown(&message.bytes, hidden, path)).flatten(), Vec::new()));
+                return Ok(((!hidden[index]).then(|| shown(message, hidden, path)).flatten(), Vec::new()));
             }
         }
         let mut missing = Vec::new();
@@ -164,7 +172,7 @@ impl Store {
             // No later version exists, not even in what is missing: it would have hidden this one.
             let subject = Subject::of(&latest.message.bytes).map_err(AddError::Frame)?;
             let hidden = hidden(first, &subject, &self.tombstones);
-            return Ok((shown(&latest.message.bytes, &hidden, path), Vec::new()));
+            return Ok((shown(&latest.message, &hidden, path), Vec::new()));
         }
         Ok((None, missing))
     }
@@ -278,9 +286,12 @@ impl Store {
         Ok(Bounded { shown: Shown { as_of: self.last(), what: What::Packed(packed, open), missing }, more_after })
     }
 
-    /// A proof shows the whole message, so there is none once something in it is hidden.
+    /// A proof shows the whole message, so there is none once something in it is hidden. Nor is there one for a
+    /// message that may be forged.
     fn proof(&mut self, seq: u64, disk: &mut Disk<'_>) -> Result<(Option<Box<Proven>>, Missing), StoreError> {
-        let Some(index) = self.catalog.find(seq) else { return Ok((None, Vec::new())) };
+        let Some(index) = self.catalog.find(seq).filter(|_| !self.doubts(seq).is_unverified) else {
+            return Ok((None, Vec::new()));
+        };
         let found = self.catalog.read_intact(index, self.metadata.next_seq, disk, |segment, disk| {
             let proven = segment.prove(seq, disk)?.map(|proof| Proven { root: segment.manifest().root, proof });
             Ok((proven, segment.first_record(seq, disk)?, segment.excluded_among(seq..=seq, disk)?))
@@ -333,8 +344,8 @@ fn hidden(first: u64, subject: &Subject<'_>, tombstones: &Tombstones<PlainEpochs
 }
 
 /// A commit with the record that was asked for; none if the commit deletes it.
-fn shown(bytes: &[u8], hidden: &[bool], path: &str) -> Option<Blob> {
-    let bytes = visible(bytes, hidden, false)?;
+fn shown(message: &Message, hidden: &[bool], path: &str) -> Option<(u64, Blob)> {
+    let bytes = visible(&message.bytes, hidden, false)?;
     let has = |frame| rules::records(&frame).iter().any(|(it, _)| *it == path);
-    Frame::decode(&bytes).is_ok_and(has).then(|| Blob::from(&bytes[..]))
+    Frame::decode(&bytes).is_ok_and(has).then(|| (message.seq, Blob::from(&bytes[..])))
 }

@@ -97,6 +97,11 @@ impl Window {
         places.map(|index| (&self.messages[*index].0, &self.messages[*index].1[..]))
     }
 
+    /// The accounts that have messages.
+    pub fn accounts(&self) -> impl Iterator<Item = &String> {
+        self.accounts.keys()
+    }
+
     /// All messages, oldest first.
     pub fn iter(&self) -> impl Iterator<Item = (&Message, &[bool])> {
         self.messages.iter().map(|(message, hidden)| (message, &hidden[..]))

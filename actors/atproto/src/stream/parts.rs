@@ -38,6 +38,11 @@ pub fn reconnected() -> Blob {
     Frame::Info(Notice { name: RECONNECTED, message: None }).encode().into()
 }
 
+/// The notice that starts each reply that an archive gets from somebody else's relay. Nobody has verified those events.
+pub fn unverified() -> Blob {
+    Frame::Info(Notice { name: "Unverified", message: None }).encode().into()
+}
+
 /// The sequence number in a cursor that may select a part.
 pub fn plain(cursor: u64) -> u64 {
     cursor % SEQ_LIMIT

@@ -4,22 +4,15 @@ use super::opening;
 use super::snapshot::Snapshot;
 use archive::message::{Proven, Read as Request, What};
 use archive::segment::{Message, SegmentError, SegmentId};
-use archive::store::{Page, Stats, Store, StoreError};
-use atproto::wire::Frame;
-use atproto::wire::frame::FRAME_BYTES_MAX;
+use archive::store::{Doubts, Page, Skip, Stats, Store, StoreError};
+use archive::verifier::Screened;
 use contract::host::Host;
-use contract::{Blob, Disk, DiskError};
+use contract::{Disk, DiskError, Wall};
 use host::Local;
-use serde::de::IgnoredAny;
 use std::fs::File;
-use std::io::{ErrorKind, Read};
 use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};
 
-/// Bytes that are read, and messages that become durable, together, at most.
-const PIECE: usize = 1 << 20;
-/// Messages beyond the protocol's limit are skipped. Input that has no end of a message within this length is no stream.
-const MESSAGE_BYTES_MAX: usize = 4 * FRAME_BYTES_MAX;
 const PAGE: u32 = 1_000;
 const PAGE_BYTES: usize = 16 << 20;
 /// An `ingest` that runs for this long locks `compact` out, so it erases deleted records itself.
@@ -40,6 +33,22 @@ pub enum Error {
     /// A file that the caller named cannot be used.
     #[error("{0}: {1}")]
     Input(String, String),
+    /// An input has an event that the archive lacks, and that would take back later ones.
+    #[error("{input}: event {seq} is older than what the archive has of {did}, and cannot be added before that")]
+    Superseded {
+        /// The name of the input.
+        input: String,
+        /// The stream's number of the event.
+        seq: u64,
+        /// Its account.
+        did: String,
+    },
+    /// Unverified commits could replace verified records.
+    #[error("{0} has verified commits, so it takes no unverified ones")]
+    NeedsKeys(String),
+    /// Keys cannot be looked up.
+    #[error("the directory of accounts does not answer: {0}")]
+    Directory(String),
     /// The archive cannot be read or written.
     #[error(transparent)]
     Store(#[from] StoreError),
@@ -54,6 +63,11 @@ impl Error {
             Error::Input(..) => {
                 "Everything before this point is in the archive. Correct the input and repeat the command."
             }
+            Error::Superseded { .. } => {
+                "Ingest all captures with one command into a new folder (--dir). Or add --anew, which stores all other events, and counts these."
+            }
+            Error::NeedsKeys(_) => "Name the directory of accounts: --directory https://plc.directory",
+            Error::Directory(_) => "Check --directory, and repeat the command. It goes on where it has stopped.",
             Error::Store(error) if error.is_incomplete_copy() => {
                 "Without this file, deleted records would be visible. Copy the folder again, with all *.log-* and archive.status1-* files."
             }
@@ -67,8 +81,8 @@ impl Error {
     /// The exit code of the command.
     pub fn code(&self) -> u8 {
         match self {
-            Error::None(_) | Error::Input(..) => 2,
-            Error::Busy(_) => 3,
+            Error::None(_) | Error::Input(..) | Error::Superseded { .. } | Error::NeedsKeys(_) => 2,
+            Error::Busy(_) | Error::Directory(_) => 3,
             Error::Store(StoreError::Segment(SegmentError::Damaged(_) | SegmentError::Missing(_))) => 4,
             Error::Store(_) => 7,
         }
@@ -77,10 +91,9 @@ impl Error {
 
 /// An open archive. It has one writer at a time, and any number of [readers](Folder::read_only).
 pub struct Folder {
-    dir: PathBuf,
+    pub(super) dir: PathBuf,
     access: Access,
     store: Store,
-    skipped: u64,
     erase_at: Instant,
 }
 
@@ -109,7 +122,7 @@ impl Access {
 
 impl Folder {
     fn new(dir: &Path, access: Access, store: Store) -> Folder {
-        Folder { dir: dir.to_owned(), access, store, skipped: 0, erase_at: Instant::now() + ERASE_AFTER }
+        Folder { dir: dir.to_owned(), access, store, erase_at: Instant::now() + ERASE_AFTER }
     }
 
     /// Opens the archive as it is now, even while another program writes. Takes no lock and changes no file. Open it again to
@@ -132,9 +145,9 @@ impl Folder {
         Err(Error::Busy(self.dir.display().to_string()))
     }
 
-    /// How many messages [`Folder::ingest`] has skipped because they are invalid or beyond the protocol's limits.
-    pub fn skipped(&self) -> u64 {
-        self.skipped
+    /// The store, for what it knows without reading a file.
+    pub fn store(&self) -> &Store {
+        &self.store
     }
 
     /// See [`Store::out_of_step`].
@@ -153,11 +166,6 @@ impl Folder {
         self.store.backfill()
     }
 
-    /// See [`Store::is_surveyed`].
-    pub fn is_surveyed(&self) -> bool {
-        self.store.is_surveyed()
-    }
-
     /// See [`Store::last_gap`].
     pub fn last_gap(&self) -> u64 {
         self.store.last_gap()
@@ -173,48 +181,18 @@ impl Folder {
     pub fn create(dir: &Path) -> Result<Folder, Error> {
         let mut host = opening::disk(dir)?;
         let locks = opening::lock(dir)?;
-        let store = opening::store(&mut host)?;
+        let mut store = opening::store(&mut host)?;
+        store.check_chains_offline();
         Ok(Folder::new(dir, Access::Write { host: Box::new(host), _locks: locks }, store))
     }
 
-    /// Adds the messages of an input. `added` hears how many there were in each piece.
-    pub fn ingest(&mut self, name: &str, input: &mut dyn Read, added: &mut dyn FnMut(u64)) -> Result<(), Error> {
-        let mut buffer = Vec::new();
-        let mut at = 0;
-        let mut is_over = false;
-        let mut piece = vec![0; PIECE];
-        let mut headerless = 0;
-        while !is_over {
-            // A relay sends without end, so what is there is taken at once.
-            let len = match input.read(&mut piece) {
-                Err(error) if error.kind() == ErrorKind::Interrupted => continue,
-                read => read.map_err(|error| Error::Input(name.to_owned(), error.to_string()))?,
-            };
-            buffer.extend_from_slice(&piece[..len]);
-            is_over = len == 0;
-            let mut rest = &buffer[..];
-            let messages: Vec<Blob> = std::iter::from_fn(|| next(&mut rest)).map(Blob::from).collect();
-            let left = rest.len();
-            let used = buffer.len() - rest.len();
-            at += used;
-            headerless = messages.iter().fold(headerless, |run, message| if has_header(message) { 0 } else { run + 1 });
-            self.add(messages, added)?;
-            if headerless > HEADERLESS_MAX || left > MESSAGE_BYTES_MAX || is_over && left > 0 {
-                let why = format!("at byte {at}: this is no message of a stream, or only a part of one");
-                return Err(Error::Input(name.to_owned(), why));
-            }
-            buffer.drain(..used);
-        }
-        Ok(())
-    }
-
-    fn add(&mut self, messages: Vec<Blob>, added: &mut dyn FnMut(u64)) -> Result<(), Error> {
-        let time_us = u64::try_from(self.access.writer()?.wall().0 / 1_000).unwrap_or(0);
+    /// Stores messages that were compared with the archive and verified. Returns how many it has added.
+    pub(super) fn add(&mut self, messages: Vec<Screened>) -> Result<u64, Error> {
+        let time_us = u64::try_from(self.now()?.0 / 1_000).unwrap_or(0);
         let before = self.store.last();
         let disk = &mut Disk::new(self.access.writer()?.storage());
         let is_over = messages.is_empty();
-        self.skipped += messages.iter().filter(|message| Frame::decode(message).is_err()).count() as u64;
-        self.store.add(time_us, messages, disk)?;
+        self.store.add_screened(time_us, messages, Skip::Known, disk)?;
         if !is_over {
             self.store.has_caught_up(disk);
         }
@@ -223,8 +201,19 @@ impl Folder {
             self.store.erase(time_us, ERASE_EVERY, disk)?;
             self.erase_at = Instant::now() + ERASE_PAUSE;
         }
-        added(self.store.last() - before);
-        Ok(())
+        Ok(self.store.last() - before)
+    }
+
+    pub(super) fn now(&mut self) -> Result<Wall, Error> {
+        Ok(self.access.writer()?.wall())
+    }
+
+    /// Runs a task on the store of a writer.
+    pub(super) fn write<T>(
+        &mut self,
+        task: impl FnOnce(&mut Store, &mut Disk<'_>) -> Result<T, StoreError>,
+    ) -> Result<T, Error> {
+        Ok(task(&mut self.store, &mut Disk::new(self.access.writer()?.storage()))?)
     }
 
     /// Declares that the next messages have new numbers: they are from another relay, or from one that has lost its numbers.
@@ -238,11 +227,11 @@ impl Folder {
         Ok(())
     }
 
-    /// The commit with the current version of a record.
-    pub fn record(&mut self, did: &str, path: &str) -> Result<Option<Vec<u8>>, Error> {
-        let request = Request::Record { did: did.to_owned(), path: path.to_owned() };
-        let What::Message(message) = self.read(&request)? else { unreachable!("a question about a record") };
-        Ok(message.map(|bytes| bytes.to_vec()))
+    /// The commit with the current version of a record, and why it may not be relied on.
+    pub fn record(&mut self, did: &str, path: &str) -> Result<Option<(Vec<u8>, Doubts)>, Error> {
+        let (found, missing) = self.query(|store, disk| store.record(did, path, disk))?;
+        self.is_whole(&missing)?;
+        Ok(found.map(|(seq, bytes)| (bytes.to_vec(), self.store.doubts(seq))))
     }
 
     /// Passes on the visible messages from that one on, as long as `each` wants more.
@@ -268,17 +257,12 @@ impl Folder {
 
     /// The proof that a message is part of its segment.
     pub fn prove(&mut self, seq: u64) -> Result<Option<Proven>, Error> {
-        let What::Proof(proven) = self.read(&Request::Proof { seq })? else { unreachable!("a question for a proof") };
-        Ok(proven.map(|proven| *proven))
-    }
-
-    fn read(&mut self, request: &Request) -> Result<What, Error> {
-        let shown = self.query(|store, disk| store.read(request, disk))?;
-        // Nothing is missing from what was found.
-        if matches!(shown.what, What::Message(None) | What::Proof(None)) {
+        let shown = self.query(|store, disk| store.read(&Request::Proof { seq }, disk))?;
+        let What::Proof(proven) = shown.what else { unreachable!("a question for a proof") };
+        if proven.is_none() {
             self.is_whole(&shown.missing)?;
         }
-        Ok(shown.what)
+        Ok(proven.map(|proven| *proven))
     }
 
     fn is_whole(&self, missing: &[(u64, u64)]) -> Result<(), Error> {
@@ -322,23 +306,4 @@ impl Folder {
     pub fn compact(&mut self, share: u64) -> Result<usize, Error> {
         Ok(self.store.compact_all(share, &mut Disk::new(self.access.writer()?.storage()))?)
     }
-}
-
-/// Text and zeros also parse as CBOR. Input with more messages than this in a row that lack a header is no stream.
-const HEADERLESS_MAX: usize = 1_000;
-
-/// Whether a message begins with a CBOR map.
-fn has_header(message: &[u8]) -> bool {
-    matches!(message, [0xa0..=0xbf, ..])
-}
-
-/// The next message: two CBOR objects, one after the other.
-fn next<'b>(rest: &mut &'b [u8]) -> Option<&'b [u8]> {
-    let start = *rest;
-    let mut after = start;
-    for _ in 0..2 {
-        serde_ipld_dagcbor::de::from_reader_once::<IgnoredAny, _>(&mut after).ok()?;
-    }
-    *rest = after;
-    Some(&start[..start.len() - after.len()])
 }

@@ -13,6 +13,7 @@ use atproto::audit::Introduction;
 use atproto::identity::syntax::Datetime;
 use atproto::message::Subscribe;
 use atproto::repair::ChunkRequest;
+use atproto::stream::outlet::ARCHIVE;
 use atproto::stream::parts;
 use atproto::stream::status::StatusRequest;
 use component::{ReplyMessage, RequestMessage};
@@ -113,6 +114,7 @@ pub(crate) async fn follow(
             mailbox.put(Done::Answered(asked.reply_to, ReplyMessage { id: asked.id, answer }));
             continue;
         }
+        let is_archive = asked.question.server == ARCHIVE;
         if let Some(only) = &only {
             asked.question.server.clone_from(only);
         }
@@ -139,8 +141,16 @@ pub(crate) async fn follow(
             let dialer = dialer.clone();
             let dials = Arc::clone(&dials);
             tokio::spawn(
-                Reader { mailbox, may_be_relay, dialer, dials, upstream: None, backoff: Backoff::new(place) }
-                    .stay_connected(requests),
+                Reader {
+                    mailbox,
+                    may_be_relay,
+                    is_archive,
+                    dialer,
+                    dials,
+                    upstream: None,
+                    backoff: Backoff::new(place),
+                }
+                .stay_connected(requests),
             );
             sender
         });
@@ -170,6 +180,8 @@ async fn status(http: &Http, asked: &RequestMessage<Subscribe>) -> Option<Done> 
 struct Reader {
     mailbox: ProcessHandle,
     may_be_relay: bool,
+    /// An archive must learn that the relay is not the cluster's own, and of each new connection.
+    is_archive: bool,
     dialer: Dialer,
     dials: Arc<Semaphore>,
     upstream: Option<Batches>,
@@ -188,7 +200,7 @@ impl Reader {
                 let after = parts::plain(cursor(&asked));
                 let server = Server { address: asked.question.server.clone(), cursor: Some(after) };
                 self.upstream = self.dial(server).await.map(|upstream| Batches::new(upstream, after));
-                has_resumed = after > 0 && !self.may_be_relay;
+                has_resumed = after > 0 && (!self.may_be_relay || self.is_archive);
                 // It has asked again meanwhile, perhaps with another cursor.
                 while let Ok(later) = requests.try_recv() {
                     asked = later;
@@ -204,6 +216,9 @@ impl Reader {
             if let Some(mut batch) = upstream.next(cursor(&asked)).await {
                 if std::mem::take(&mut has_resumed) {
                     batch.messages.insert(0, parts::reconnected());
+                }
+                if self.is_archive {
+                    batch.messages.insert(0, parts::unverified());
                 }
                 self.mailbox.put(Done::Answered(asked.reply_to, ReplyMessage { id: asked.id, answer: batch }));
             }

@@ -5,6 +5,7 @@ use atproto::wire::frame::{AccountEvent, FRAME_BYTES_MAX, IdentityEvent};
 use std::cell::Cell;
 use std::io::{self, Read};
 use stormproof_systems::archive::real::folder::Folder;
+use stormproof_systems::archive::real::ingest::Ingest;
 
 /// Sends one part at a time, each only when all messages before it are archived.
 struct Relay<'t> {
@@ -37,10 +38,17 @@ fn messages_are_archived_before_the_relay_sends_more() {
     let dir = tempfile::tempdir().unwrap();
     let archived = Cell::new(0);
     let mut folder = Folder::create(dir.path()).unwrap();
-    let mut relay = Relay { parts, complete: 0, archived: &archived };
-    folder.ingest("a relay", &mut relay, &mut |added| archived.set(archived.get() + added)).unwrap();
+    let relay = Relay { parts, complete: 0, archived: &archived };
+    Ingest::new(&mut folder, None).unwrap().stream("a relay", relay, &mut |counts| archived.set(counts.added)).unwrap();
     let stats = folder.stats().unwrap();
     assert_eq!((stats.waiting, stats.cursor), (2, 9));
+}
+
+/// Returns how many messages were invalid.
+fn ingest(folder: &mut Folder, input: &[u8]) -> u64 {
+    let mut ingest = Ingest::new(folder, None).unwrap();
+    ingest.stream("a file", input, &mut |_| ()).unwrap();
+    ingest.counts().skipped
 }
 
 #[test]
@@ -50,13 +58,13 @@ fn readers_work_beside_the_writer_and_follow_its_compactions() {
     let deletion = Frame::Account(AccountEvent { seq: 3, did, time, active: false, status: Some("deleted") }).encode();
     let dir = tempfile::tempdir().unwrap();
     let mut writer = Folder::create(dir.path()).unwrap();
-    writer.ingest("a file", &mut &[identity(1, Some(&handle)), identity(2, None)].concat()[..], &mut drop).unwrap();
-    assert_eq!((writer.skipped(), Folder::read_only(dir.path()).unwrap().stats().unwrap().waiting), (1, 1));
+    let skipped = ingest(&mut writer, &[identity(1, Some(&handle)), identity(2, None)].concat());
+    assert_eq!((skipped, Folder::read_only(dir.path()).unwrap().stats().unwrap().waiting), (1, 1));
     writer.seal().unwrap();
 
     let mut reader = Folder::read_only(dir.path()).unwrap();
     assert!(reader.compact(0).is_err());
-    writer.ingest("a file", &mut &deletion[..], &mut drop).unwrap();
+    ingest(&mut writer, &deletion);
     assert_ne!(writer.segments(), reader.segments());
     reader.verify(0).unwrap();
     assert_eq!(reader.prove(1).unwrap(), None);

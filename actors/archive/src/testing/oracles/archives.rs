@@ -23,7 +23,7 @@ pub struct Archives {
     asked: BTreeMap<u64, u64>,
     /// Commits that the relay has sent.
     relayed: BTreeMap<u64, Relayed>,
-    /// Commits that the archive has.
+    /// Commits that the archive has stored or rejected.
     archived: BTreeSet<u64>,
     has_missed: bool,
     /// The messages that the last incomplete reply lacked.
@@ -234,6 +234,8 @@ impl Oracle for Archives {
                 let account = self.accounts.entry(did).or_default();
                 account.unsure = account.unsure.max(seq);
             }
+            // Its key has been replaced, or cannot be looked up. The oracle `repositories` waits for the repair.
+            Fact::Rejected { commit, .. } => _ = self.archived.insert(commit),
             Fact::Missed {} => self.has_missed = true,
             Fact::Asks { id } => _ = self.asked.insert(id, self.messages.len() as u64),
             Fact::Got { id, as_of, did, path, cid, missing } => {

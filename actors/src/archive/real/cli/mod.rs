@@ -1,6 +1,8 @@
 //! `stormproof archive`: an archive in a folder of this machine, its commands, flags and help.
 
+mod ingest;
 mod keys;
+mod lookups;
 mod show;
 
 use super::folder::{Error, Folder};
@@ -9,7 +11,6 @@ use clap::{Args, Subcommand};
 use client::cli::{Failure, USAGE, finish, parse};
 use serde_json::{Value, json};
 use std::ffi::OsString;
-use std::io::Read;
 use std::path::PathBuf;
 use std::process::ExitCode;
 use textio::output;
@@ -20,18 +21,20 @@ pub const NAME: &str = "archive";
 pub const ABOUT: &str = "An archive of an AT Protocol stream on this machine's disk: lookups, proofs, deletions.";
 
 const EXIT_CODES: &str = "Exit codes:
-  0 done · 1 not found · 2 usage, or the input is no stream · 3 another program uses the archive: ask again
+  0 done · 1 not found · 2 usage, or the input is no stream or out of order
+  3 another program uses the archive, or the directory does not answer: ask again
   4 damaged: restore the named file from a copy · 7 the disk refused";
 
 #[derive(Subcommand)]
 enum Command {
-    /// Adds messages of com.atproto.sync.subscribeRepos. What they delete is hidden at once.
+    /// Verifies and adds messages of com.atproto.sync.subscribeRepos. Deletions apply at once.
     #[command(after_help = "Examples:
-  stormproof archive ingest stream.bin
-  websocat --binary 'wss://relay.example/xrpc/com.atproto.sync.subscribeRepos' | stormproof archive ingest
-The input has the messages as they come over the WebSocket, one after the other. Messages that the archive
-has, by their `seq`, are left out; so an interrupted call can be repeated.")]
-    Ingest(Ingest),
+  stormproof archive ingest --directory https://plc.directory stream-*.bin
+  websocat --binary 'wss://relay.example/xrpc/com.atproto.sync.subscribeRepos' |
+    stormproof archive ingest --directory https://plc.directory
+The input has the messages as they come over the WebSocket, one after the other. Files are put in order. Messages
+that the archive has are left out, so an interrupted call can be repeated.")]
+    Ingest(ingest::Args),
     /// Prints the current version of a record.
     #[command(after_help = "Examples:
   stormproof archive get did:plc:ewvi7nxzyoun6zhxrhs64oiz app.bsky.actor.profile/self
@@ -76,21 +79,6 @@ struct Common {
     /// Prints JSON only; failures are JSON objects on standard error.
     #[arg(long)]
     json: bool,
-}
-
-#[derive(Args)]
-struct Ingest {
-    /// Files with messages; without one, the standard input.
-    files: Vec<PathBuf>,
-    /// The input's `seq` starts over: it is from another relay, or the relay has lost its numbers. Commits that the
-    /// archive has are still left out.
-    #[arg(long)]
-    anew: bool,
-    /// Seals the remaining messages into a segment, instead of waiting for more messages.
-    #[arg(long)]
-    seal: bool,
-    #[command(flatten)]
-    common: Common,
 }
 
 #[derive(Args)]
@@ -157,7 +145,7 @@ pub fn main(args: &[OsString]) -> ExitCode {
         Err(code) => return code,
     };
     let (common, result) = match command {
-        Command::Ingest(args) => (args.common.clone(), ingest(&args)),
+        Command::Ingest(args) => return args.main(),
         Command::Get(args) => (args.common.clone(), show::get(&args)),
         Command::Scan(args) => (args.common.clone(), show::scan(&args)),
         Command::Verify(common) => (common.clone(), verify(&common)),
@@ -169,6 +157,10 @@ pub fn main(args: &[OsString]) -> ExitCode {
         Command::ImportKeys(args) => return args.main(),
         Command::Compact(args) => (args.common.clone(), compact(&args)),
     };
+    report(result, &common)
+}
+
+fn report(result: Result<Outcome, Error>, common: &Common) -> ExitCode {
     match result {
         Ok(Outcome { text, json, found }) => {
             let line = if common.json { json.to_string() } else { text };
@@ -186,48 +178,6 @@ impl Common {
     fn open(&self) -> Result<Folder, Error> {
         Folder::read_only(&self.dir)
     }
-}
-
-fn ingest(args: &Ingest) -> Result<Outcome, Error> {
-    let mut folder = Folder::create(&args.common.dir)?;
-    if args.anew {
-        folder.begin_anew()?;
-    }
-    let mut added = 0;
-    let mut progress = Progress::new(!args.common.json);
-    let mut take = |name: &str, input: &mut dyn Read| -> Result<(), Error> {
-        folder.ingest(name, input, &mut |messages| {
-            added += messages;
-            progress.show(&format!("{added} messages"));
-        })
-    };
-    if args.files.is_empty() {
-        take("the standard input", &mut std::io::stdin().lock())?;
-    }
-    for file in &args.files {
-        let name = file.display().to_string();
-        let mut input = std::fs::File::open(file).map_err(|error| Error::Input(name.clone(), error.to_string()))?;
-        take(&name, &mut input)?;
-    }
-    drop(progress);
-    if args.seal {
-        folder.seal()?;
-    }
-    let mut text = format!("added {added} messages");
-    let skipped = folder.skipped();
-    if skipped > 0 {
-        text.push_str(&format!(
-            "\nwarning: skipped {skipped} messages that are invalid or beyond the protocol's limits"
-        ));
-    }
-    text.push_str(&show::warnings(&folder));
-    if let Some(why) = folder.damage() {
-        text.push_str(&format!(
-            "\nwarning: {why}. Restore the file from a copy; deletions since the damage are then applied to it."
-        ));
-    }
-    let damaged = folder.damage().map(ToString::to_string);
-    Outcome::of(text, json!({ "added": added, "skipped": skipped, "damaged": damaged }))
 }
 
 fn verify(common: &Common) -> Result<Outcome, Error> {
@@ -258,9 +208,15 @@ fn check_output(Prove { out, common, .. }: &Prove) -> Result<(), Failure> {
 }
 
 fn prove(args: &Prove) -> Result<Outcome, Error> {
-    let Some(proven) = args.common.open()?.prove(args.seq)? else {
-        let text = format!("there is no proof for message {}: it is deleted, or not part of a segment yet", args.seq);
-        return Ok(Outcome { text, json: json!({ "root": null }), found: false });
+    let mut folder = args.common.open()?;
+    let Some(proven) = folder.prove(args.seq)? else {
+        let why = if folder.store().doubts(args.seq).is_unverified {
+            "its signature was not checked.\nIngest the stream into a new folder with --directory https://plc.directory"
+        } else {
+            "it is deleted, or not part of a segment yet"
+        };
+        let text = format!("there is no proof for message {}: {why}", args.seq);
+        return Ok(Outcome { text, json: json!({ "root": null, "why": why }), found: false });
     };
     let Proven { root, proof } = proven;
     let root = data_encoding::HEXLOWER.encode(&root);

@@ -13,22 +13,30 @@ use textio::output;
 
 pub(super) fn get(args: &Get) -> Result<Outcome, Error> {
     let mut folder = args.common.open()?;
-    let out_of_step = folder.awaits_repair(&args.did)?;
-    if out_of_step && !args.common.json {
-        eprintln!("warning: {} awaits repair, so this may be out of date", args.did);
-    }
     let found = folder.record(&args.did, &args.path)?;
-    let record = found.as_deref().and_then(|message| record(message, &args.path));
-    let Some((cid, record)) = record else {
-        let text = format!("{} has no record {}", args.did, args.path);
-        return Ok(Outcome { text, json: json!({ "cid": null }), found: false });
+    let doubts = found.as_ref().map(|(_, doubts)| *doubts);
+    let mut outcome = match found.and_then(|(message, _)| record(&message, &args.path)) {
+        Some((cid, record)) => Outcome::of(format!("{cid}\n{record:#}"), json!({ "cid": cid, "record": record }))?,
+        None => {
+            let text = format!("{} has no record {}", args.did, args.path);
+            Outcome { text, json: json!({ "cid": null }), found: false }
+        }
     };
-    let text = format!("{cid}\n{record:#}");
-    let mut json = json!({ "cid": cid, "record": record });
-    if out_of_step {
-        json["out_of_step"] = true.into();
+    let mut warn = |key: &str, warning: &str| {
+        outcome.json[key] = true.into();
+        if !args.common.json {
+            eprintln!("warning: {warning}");
+        }
+    };
+    if folder.awaits_repair(&args.did)? {
+        warn("out_of_step", &format!("{} awaits repair, so this may be out of date", args.did));
+    } else if doubts.is_some_and(|doubts| doubts.precedes_gap) {
+        warn("out_of_step", "later events are missing, so this may be out of date or deleted");
     }
-    Outcome::of(text, json)
+    if doubts.is_some_and(|doubts| doubts.is_unverified) {
+        warn("unverified", "this record is unverified: it was ingested without --directory");
+    }
+    Ok(outcome)
 }
 
 /// The identifier and the contents of a record in a commit.
@@ -60,19 +68,25 @@ pub(super) fn scan(args: &Scan) -> Result<Outcome, Error> {
     let mut folder = args.common.open()?;
     let mut left = args.limit.unwrap_or(usize::MAX);
     let mut out = output::Stdout;
+    let warnings = warnings(&folder);
+    if !warnings.is_empty() && !args.common.json {
+        eprintln!("{}", warnings.trim_start());
+    }
+    let unverified = folder.store().unverified();
     folder.scan(args.from, args.did.as_deref(), &mut |message| {
         if left == 0 {
             return false;
         }
         left -= 1;
+        let is_unverified = unverified.as_ref().is_some_and(|seqs| seqs.contains(&message.seq));
         // `main` reports an error, unless the reader has only closed the pipe.
-        let printed = writeln!(out, "{}", line(message, args.common.json));
+        let printed = writeln!(out, "{}", line(message, is_unverified, args.common.json));
         left > 0 && printed.is_ok()
     })?;
     Outcome::of("", Value::Null)
 }
 
-fn line(Message { seq, time_us, bytes }: &Message, as_json: bool) -> String {
+fn line(Message { seq, time_us, bytes }: &Message, is_unverified: bool, as_json: bool) -> String {
     let frame = Frame::decode(bytes);
     let subject = Subject::of(bytes);
     let (Ok(frame), Ok(Subject { did, paths })) = (frame, subject) else { return format!("{seq}  unreadable") };
@@ -85,7 +99,11 @@ fn line(Message { seq, time_us, bytes }: &Message, as_json: bool) -> String {
     };
     if as_json {
         let paths: Vec<&str> = paths.into_iter().filter(|path| !path.is_empty()).collect();
-        return json!({ "seq": seq, "time_us": time_us, "kind": kind, "did": did, "paths": paths }).to_string();
+        let mut json = json!({ "seq": seq, "time_us": time_us, "kind": kind, "did": did, "paths": paths });
+        if is_unverified {
+            json["unverified"] = true.into();
+        }
+        return json.to_string();
     }
     format!("{seq:>10}  {kind:<8}  {did}  {}", paths.join(" "))
 }
@@ -118,12 +136,16 @@ pub(super) fn stats(common: &Common) -> Result<Outcome, Error> {
         stats.message_bytes
     );
     let backfill = folder.backfill();
+    let refused = folder.store().refused();
+    let text = if refused == 0 { text } else { format!("{text}\nrefused   {refused} events") };
+    let unverified = folder.store().unverified().map_or(0, |seqs| seqs.end() + 1 - seqs.start());
     Outcome::of(
         text + &progress(&backfill) + &warnings(&folder),
         json!({
             "cursor": stats.cursor, "segments": stats.segments, "damaged": stats.lost, "messages": stats.messages, "waiting": stats.waiting, "records": stats.records,
             "deleted": stats.hidden, "disk_bytes": stats.disk_bytes, "message_bytes": stats.message_bytes, "last_gap": folder.last_gap(),
-            "out_of_step": folder.out_of_step().count(),
+            "out_of_step": folder.out_of_step().count(), "open_gap": folder.store().open_gap(),
+            "refused": refused, "unverified": unverified,
             "backfill": { "cursor": backfill.cursor, "checked": backfill.checked, "waiting": backfill.waiting, "due": backfill.is_due },
         }),
     )
@@ -147,10 +169,21 @@ fn progress(BackfillProgress { cursor, checked, waiting, is_due, .. }: &Backfill
 /// Further lines of output if the archive may differ from the repositories.
 pub(super) fn warnings(folder: &Folder) -> String {
     let mut text = String::new();
-    let last_gap = folder.last_gap();
-    if last_gap > 0 && !folder.is_surveyed() {
+    let store = folder.store();
+    let gap = store.open_gap();
+    if gap > 0 {
         text += &format!(
-            "\nwarning: events may be missing after message {last_gap}, and with them deletions of earlier records"
+            "\nwarning: events may be missing after message {gap}, and with them deletions of earlier records"
+        );
+    }
+    if let Some(hole) = store.holes().next() {
+        text += &format!("\nwarning: no input had the events {} to {}; ingest their capture", hole.start(), hole.end());
+    }
+    if let Some(seqs) = store.unverified() {
+        text += &format!(
+            "\nwarning: messages {} to {} are unverified, and have no proofs: they were ingested without --directory",
+            seqs.start(),
+            seqs.end()
         );
     }
     if let Some(did) = folder.out_of_step().next() {
