@@ -84,6 +84,14 @@ impl Engines for External {
     fn stores_data(&self, role: &str) -> bool {
         !matches!(role, atmosphere::SERVERS | atmosphere::DIRECTORY | atmosphere::RELAY)
     }
+
+    fn simulated_service(&self, role: &str) -> Option<&'static str> {
+        match role {
+            atmosphere::SERVERS => Some("sockets://public"),
+            atmosphere::DIRECTORY => Some("https://plc.directory"),
+            _ => None,
+        }
+    }
 }
 
 /// Why this build cannot replace `role`.

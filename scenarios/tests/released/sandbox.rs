@@ -49,7 +49,10 @@ impl Sandbox {
         files::copy(&sandbox.original, &sandbox.folder);
         for file in ["cluster.toml", "variant.toml", "policy.toml"].map(|name| sandbox.folder.join(name)) {
             if let Ok(text) = fs::read_to_string(&file) {
-                fs::write(file, sandbox.expand(&text)).unwrap();
+                // The upgrade step for a cluster with simulated servers.
+                let engines = "\n[engines]\ndirectory = \"simulated\"\npds = \"simulated\"\n";
+                let is_simulated = text.contains("pds-0 =") && std::env::var_os("STORMPROOF_PROGRAM").is_none();
+                fs::write(file, sandbox.expand(&text) + if is_simulated { engines } else { "" }).unwrap();
             }
         }
         sandbox

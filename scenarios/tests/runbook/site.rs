@@ -34,7 +34,17 @@ impl Site {
     pub(super) fn start(program: Option<&str>) -> Site {
         let running = Running::prepare("runbook", &Vec::from_iter(NODES.split(' ')), SETTINGS);
         let site = Site { clients: Clients::new(&running.folder.join("cluster.toml")), running, disks: Vec::new() };
-        site.tool(program.unwrap_or(&program::path()), "cluster up");
+        if let Some(program) = program {
+            site.tool(program, "cluster up");
+        }
+        // The last release does not know these engines, so they are an upgrade step.
+        let file = site.path("cluster.toml");
+        let engines = "[engines]\ndirectory = 'simulated'\npds = 'simulated'\n";
+        let text = std::fs::read_to_string(&file).unwrap().replacen("[settings.", &format!("{engines}[settings."), 1);
+        std::fs::write(file, text).unwrap();
+        if program.is_none() {
+            site.tool(&program::path(), "cluster up");
+        }
         site
     }
 

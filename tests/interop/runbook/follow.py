@@ -50,6 +50,7 @@ def check_queries(prometheus):
         for section, port in [("[nodes]", 7700), ("[metrics]", 9700)]:
             text = text.replace(section, f'{section}\n{role}-0 = "127.0.0.1:{port + index}"')
     text += "[settings.rls]\nlogs = 2\n[settings.manager]\nterritories = 1\n"
+    text += '[engines]\ndirectory = "simulated"\npds = "simulated"\n'
     Path("cluster.toml").write_text(text)
     with open("monitoring/prometheus.yml", "a") as config:
         others = [address for node, address in tomllib.loads(text)["metrics"].items() if not node.startswith("rcs")]

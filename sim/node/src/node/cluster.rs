@@ -39,6 +39,8 @@ use toml::de::{DeTable, DeValue};
 pub(crate) const EDGE_PROTOCOL: &str = "edge.drain/1";
 /// Where data is kept if the file does not say it.
 const DATA: &str = "data";
+/// The engine that keeps a role's own processes, although they only simulate an outside service.
+const SIMULATED: &str = "simulated";
 /// The top-level keys of a file.
 const KEYS: [&str; 10] =
     ["name", "data", "tls", "open", "existing", "nodes", "listen", "metrics", "settings", "engines"];
@@ -68,6 +70,8 @@ pub struct Cluster {
     settings: BTreeMap<&'static str, Knobs>,
     /// The URLs of the services that take the place of roles.
     pub(crate) engines: BTreeMap<&'static str, String>,
+    /// The roles whose engine is [`SIMULATED`].
+    simulated: BTreeSet<&'static str>,
     pub(crate) ports: Ports,
     pub(crate) stand_ins: Option<&'static dyn Engines>,
     pub(crate) stores: &'static [Store],
@@ -195,6 +199,7 @@ impl Cluster {
             plan,
             settings: populations.iter().map(|it| (it.role.name, it.knobs.clone())).collect(),
             engines: BTreeMap::new(),
+            simulated: BTreeSet::new(),
             ports,
             stand_ins,
             stores: catalog.stores,
@@ -209,6 +214,10 @@ impl Cluster {
         section.only(&populations.iter().map(|population| population.role.name).collect::<Vec<_>>())?;
         for role in populations.iter().map(|population| population.role.name) {
             let Some(url) = section.string(role)? else { continue };
+            if url == SIMULATED && self.simulated_service(role).is_some() {
+                self.simulated.insert(role);
+                continue;
+            }
             self.engines.insert(role, access::beside(url, self.path.parent().unwrap_or(Path::new(""))));
             let node = self.plan.nodes.iter().position(|node| node.role == role).unwrap_or_default();
             for process in self.plan.on_node(NodeId(node as u32)) {
@@ -219,6 +228,22 @@ impl Cluster {
             }
         }
         Ok(())
+    }
+
+    fn simulated_service(&self, role: &str) -> Option<&'static str> {
+        self.stand_ins?.simulated_service(role)
+    }
+
+    /// Refuses a node that would feed invented data to the others, unless the file asks for that.
+    pub(crate) fn require_engine(&self, node: usize) -> Result<(), StartError> {
+        let role = self.plan.nodes[node].role;
+        let is_chosen = self.has_engine(role) || self.simulated.contains(role);
+        let Some(url) = self.simulated_service(role).filter(|_| !is_chosen) else { return Ok(()) };
+        Err(StartError::Invalid(format!(
+            "the role `{role}` has no engine, and would only simulate its service: write {role} = \"{url}\" under \
+             [engines] in {}, or {role} = \"{SIMULATED}\" for a trial with invented data",
+            self.path.display()
+        )))
     }
 
     /// The gateway that replaces a process, if an outside service takes the place of its role.

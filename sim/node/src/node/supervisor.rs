@@ -109,6 +109,7 @@ async fn prepare(
     stop: watch::Receiver<bool>,
 ) -> Result<Supervisor<'_>, StartError> {
     let described = &cluster.nodes[node];
+    cluster.require_engine(node)?;
     let folder = Folder::claim_to_start(&cluster.folder(described), &cluster.name, &described.name)?;
     let security = cluster.security(node)?;
     let listen = cluster.listen_address(described).await?;

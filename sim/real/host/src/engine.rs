@@ -27,6 +27,12 @@ pub trait Engines: Sync {
     fn stores_data(&self, _role: &str) -> bool {
         true
     }
+
+    /// If the role's own processes only simulate an outside service, the URL that suits most users.
+    /// A node of that role then starts only if its cluster file names an engine, or asks for the simulation.
+    fn simulated_service(&self, _role: &str) -> Option<&'static str> {
+        None
+    }
 }
 
 /// A process that is replaced.
