@@ -5,11 +5,11 @@
 
 mod sightings;
 
-use crate::audit::events::{Event, FollowEvents, Kind, microseconds};
+use crate::audit::events::{Event, FollowEvents, Kind, Reused, microseconds};
 use crate::fact::{Fact, id};
 use crate::message::{Crawl, Follow, Hosts, Resolve, Subscribe, Verify};
 use crate::stream::guard::{self, Guard};
-use crate::stream::intake::{self, Arrival, Intake, New, Progress, Recalled, What};
+use crate::stream::intake::{self, Arrival, Intake, New, OldProgress, Progress, Recalled, What};
 use crate::stream::parts::fitting;
 use crate::stream::watchdog::Watchdog;
 use crate::wire::Frame;
@@ -43,6 +43,8 @@ component::hears! {
         Follow(Request<Follow>),
         /// From the audit.
         FollowEvents(Request<FollowEvents>),
+        /// From the audit.
+        Reused(Request<Reused>),
         /// A request for the followed servers.
         Hosts(Request<Hosts>),
         /// From servers.
@@ -67,8 +69,10 @@ enum Entry {
     /// A checkpoint of servers or accounts, as 0.1.0 wrote it.
     Recalled(Recalled),
     /// An event, and where its server is resumed after it, as 0.1.1 wrote it.
-    Passed { server: (String, u64), did: String, what: What, progress: Progress },
-    /// The same, with what the audit needs to know of the event's frame.
+    Passed { server: (String, u64), did: String, what: What, progress: OldProgress },
+    /// The same, with what the audit needs to know of the event's frame, as 0.1.2 wrote it.
+    FramedWithoutAnchor { server: (String, u64), did: String, what: What, progress: OldProgress, origin: Origin },
+    /// An event, its frame, and where its server is resumed after it.
     Framed { server: (String, u64), did: String, what: What, progress: Progress, origin: Origin },
 }
 
@@ -118,13 +122,19 @@ impl Service for Mesh {
         for (number, entry) in (first..).zip(entries) {
             match &entry {
                 Entry::Event { server, did, what } => mesh.intake.replay(number, server, did, what, None, ctx)?,
-                Entry::Passed { server, did, what, progress } | Entry::Framed { server, did, what, progress, .. } => {
+                Entry::Passed { server, did, what, progress }
+                | Entry::FramedWithoutAnchor { server, did, what, progress, .. } => {
+                    mesh.intake.replay(number, server, did, what, Some(progress.clone().into()), ctx)?;
+                }
+                Entry::Framed { server, did, what, progress, .. } => {
                     mesh.intake.replay(number, server, did, what, Some(progress.clone()), ctx)?;
                 }
                 Entry::Recalled(recalled) => mesh.intake.migrate(recalled.clone(), ctx)?,
             }
-            if let Entry::Framed { server, did, origin: Origin::Dated(time), .. } = &entry {
-                mesh.intake.replay_date(number, server, did, *time);
+            if let Entry::Framed { server, did, what, origin: Origin::Dated(time), .. }
+            | Entry::FramedWithoutAnchor { server, did, what, origin: Origin::Dated(time), .. } = &entry
+            {
+                mesh.intake.replay_change(number, server, did, what, *time);
             }
             mesh.add_sighting(number, entry, ctx);
         }
@@ -159,6 +169,10 @@ impl Service for Mesh {
             }
             Heard::FollowEvents(request) => {
                 self.sightings.follow(&request, self.log.next() - 1, ctx);
+                return Ok(());
+            }
+            Heard::Reused(Request { call, question }) => {
+                call.reply(self.intake.reused(&question.server), ctx);
                 return Ok(());
             }
             Heard::Hosts(Request { call, question }) => {
@@ -221,7 +235,8 @@ impl Mesh {
             Entry::Event { server, did, what } | Entry::Passed { server, did, what, .. } => {
                 (server, did, what, Origin::Unknown)
             }
-            Entry::Framed { server, did, what, origin, .. } => (server, did, what, origin),
+            Entry::Framed { server, did, what, origin, .. }
+            | Entry::FramedWithoutAnchor { server, did, what, origin, .. } => (server, did, what, origin),
             Entry::Recalled(_) => return,
         };
         let kind = match (what, origin) {

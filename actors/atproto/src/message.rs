@@ -150,6 +150,14 @@ impl Crawl {
     }
 }
 
+/// A server asks a relay to follow it. Anybody can do that, so `public_accounts` limits the server until a [`Crawl`] names it.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct PublicCrawl {
+    /// Its address.
+    pub server: String,
+}
+component::request!(PublicCrawl => () = "atproto.public-crawl/1");
+
 /// Has a message of a stream verified.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Verify {

@@ -12,10 +12,10 @@ mod tests;
 mod window;
 
 use crate::audit::Introduction;
-use crate::audit::events::{WasRefused, microseconds};
+use crate::audit::events::{HasCaughtUp, WasRefused, microseconds};
 use crate::fact::{Fact, id};
 use crate::identity::syntax::Tid;
-use crate::message::{self, Crawl, Hosts, Repo, Repos, Resolve, Standing, Subscribe, Verify};
+use crate::message::{self, Crawl, Hosts, PublicCrawl, Repo, Repos, Resolve, Standing, Subscribe, Verify};
 use crate::planted::Defect;
 use crate::repair::ChunkRequest;
 use crate::stream::intake::{self, Arrival, Intake, New, What};
@@ -43,10 +43,17 @@ component::config! {
         intake: Arc<intake::Config> = part(),
         outlet: Arc<outlet::Config> = part(),
         limits: Arc<limits::Config> = part(),
-        server_accounts: u64 = count(100, 1..=100_000_000, "accounts of each server whose events are passed on"),
+        server_accounts: u64 = count(100_000_000, 1..=100_000_000, "accounts of each server whose events are passed on"),
+        public_accounts: u64 = count(100, 1..=100_000_000, "the same for a server that is followed only at its own request"),
         taken_down: u64 = count(0, 0..=1_000, "accounts out of a thousand that the relay has taken down"),
         hidden: u64 = count(0, 0..=1_000, "commits out of a thousand that the relay hides without saying so"),
         archive_outage: Duration = millis(window::ARCHIVE_OUTAGE_MS, 4_000..=2_592_000_000, "time for which events beyond the window are kept for an archive that is away"),
+    }
+}
+
+impl Config {
+    fn accounts_max(&self, is_public: bool) -> u64 {
+        if is_public { self.public_accounts.min(self.server_accounts) } else { self.server_accounts }
     }
 }
 
@@ -59,8 +66,12 @@ component::hears! {
         Standing(Request<message::Ask>),
         /// From the audit, about a missing event.
         WasRefused(Request<WasRefused>),
-        /// From servers that want to be followed.
+        /// From the audit, about a server that has gone back.
+        HasCaughtUp(Request<HasCaughtUp>),
+        /// From the operator.
         Crawl(Request<Crawl>),
+        /// From servers that want to be followed.
+        PublicCrawl(Request<PublicCrawl>),
         /// A request for the followed servers.
         Hosts(Request<Hosts>),
         /// A request for the known accounts.
@@ -90,7 +101,7 @@ pub enum Timer {
 pub struct Relay {
     config: Arc<Config>,
     window: Window,
-    /// Servers that want to be followed.
+    /// The servers that the operator has named.
     named: Log<String>,
     intake: Intake,
     /// Events that are passed on as soon as they are durable.
@@ -123,7 +134,7 @@ impl Service for Relay {
                     relay.intake.replay_statuses(event.seq, &event.server.0, &statuses, ctx)?;
                     relay.intake.replay(event.seq, &event.server, &event.did, &event.what, progress, ctx)?;
                     if let Some(time) = date_of_change(&event) {
-                        relay.intake.replay_date(event.seq, &event.server, &event.did, time);
+                        relay.intake.replay_change(event.seq, &event.server, &event.did, &event.what, time);
                     }
                     state_relayed(*event, ctx);
                 }
@@ -132,6 +143,8 @@ impl Service for Relay {
         }
         relay.intake.trim(relay.window.next() - 1, ctx)?;
         relay.watchdog.progress(ctx);
+        // The store alone names the servers that have asked for themselves.
+        servers.extend(relay.intake.servers().map(str::to_owned));
         for server in &servers {
             relay.intake.open(server, ctx);
         }
@@ -143,6 +156,10 @@ impl Service for Relay {
     fn hear(&mut self, heard: Heard, ctx: &mut Ctx<'_, Self>) -> Result<(), Halt> {
         let arrival = match heard {
             Heard::WasRefused(request) => return self.on_was_refused(request, ctx),
+            Heard::HasCaughtUp(Request { call, question }) => {
+                call.reply(self.intake.has_caught_up(&question.server, question.seq, question.age, ctx.now()), ctx);
+                return Ok(());
+            }
             Heard::Subscribe(ask) => {
                 match self.introduction.reply(&ask.question) {
                     Some(name) => ask.call.reply(name, ctx),
@@ -158,7 +175,12 @@ impl Service for Relay {
                 return Ok(());
             }
             Heard::Crawl(Request { call, question }) => {
-                self.follow(&question, ctx)?;
+                self.follow(&question, false, ctx)?;
+                call.reply((), ctx);
+                return Ok(());
+            }
+            Heard::PublicCrawl(Request { call, question }) => {
+                self.follow(&Crawl { servers: vec![question.server] }, true, ctx)?;
                 call.reply((), ctx);
                 return Ok(());
             }
@@ -192,7 +214,7 @@ impl Service for Relay {
                 }
                 self.window.erase(ctx)?;
                 self.write_all(ctx)?;
-                self.intake.mark_left_out(self.config.server_accounts, ctx)?;
+                self.intake.mark_left_out(|is_public| self.config.accounts_max(is_public), ctx)?;
                 self.pace(ctx);
                 self.window.reply_to_waiting(ctx);
                 self.watchdog.check(&self.intake, ctx);
@@ -302,8 +324,8 @@ impl Relay {
         self.intake.trim(last, ctx)
     }
 
-    /// Follows servers that want it.
-    fn follow(&mut self, crawl: &Crawl, ctx: &mut Ctx<'_, Self>) -> Result<(), Halt> {
+    /// Follows servers. `is_public` says that anybody may have asked for it.
+    fn follow(&mut self, crawl: &Crawl, is_public: bool, ctx: &mut Ctx<'_, Self>) -> Result<(), Halt> {
         let room = SERVERS_MAX.saturating_sub(self.intake.servers().count());
         let is_known = |address: &String| self.intake.find(address).is_some();
         let (known, mut new): (Vec<String>, Vec<String>) = crawl.addresses().partition(is_known);
@@ -311,7 +333,16 @@ impl Relay {
             ctx.mark(mark!("relay.servers_full", limit = SERVERS_MAX));
         }
         new.truncate(room);
-        if !new.is_empty() {
+        let was_public = |address: &&String| self.intake.find(address).is_some_and(|it| self.intake.is_public(it));
+        let changed: Vec<&String> =
+            if is_public { new.iter().collect() } else { known.iter().filter(was_public).collect() };
+        for address in &changed {
+            self.intake.set_public(address, is_public);
+        }
+        if !changed.is_empty() {
+            self.write_all(ctx)?;
+        }
+        if !new.is_empty() && !is_public {
             self.named.append_all(&new, &mut ctx.disk())?;
         }
         for address in known.iter().chain(&new) {
@@ -322,8 +353,8 @@ impl Relay {
 
     /// Why an account's events are not passed on.
     fn bars(&self, server: u32, did: &str) -> Option<&'static str> {
-        let has_room =
-            self.intake.accounts(server) < self.config.server_accounts || self.intake.has_account(server, did);
+        let accounts_max = self.config.accounts_max(self.intake.is_public(server));
+        let has_room = self.intake.accounts(server) < accounts_max || self.intake.has_account(server, did);
         if self.draw(did.as_bytes()) < self.config.taken_down {
             Some(TAKEN_DOWN)
         } else {
@@ -350,8 +381,10 @@ impl Relay {
                 if !matches!(what, What::Identity) {
                     self.intake.note_left_out(server.0, did);
                 }
+                let is_named = self.config.accounts_max(self.intake.is_public(server.0)) == self.config.server_accounts;
+                let limit = if is_named { "server_accounts" } else { "public_accounts" };
                 let server = self.intake.address(server.0).to_owned();
-                ctx.mark(mark!("relay.accounts_full", server = server, limit = "server_accounts"));
+                ctx.mark(mark!("relay.accounts_full", server = server, limit = limit));
             }
             if let Some(New { head, .. }) = new {
                 self.intake.note_barred(server.0, did, why, since(message), head.rev);

@@ -117,6 +117,7 @@ fn relay_config() -> relay::Config {
         outlet: defaults().unwrap(),
         limits: defaults().unwrap(),
         server_accounts: 100,
+        public_accounts: 100,
         taken_down: 0,
         hidden: 0,
         archive_outage: Duration::from_secs(60),

@@ -4,6 +4,7 @@ use crate::fact::id;
 use crate::identity::syntax::{Datetime, Tid};
 use crate::message::Sighting;
 use crate::wire::{Blocks, Cid, Frame};
+use contract::Duration;
 use serde::{Deserialize, Serialize};
 
 /// The mesh keeps this many characters of an account's status, so only those are compared.
@@ -79,6 +80,11 @@ impl Name {
 
     fn commit(did: &str, rev: Tid, commit: &Cid) -> Name {
         Name::new([did, "commit", ""], rev.microseconds() << 10 | u64::from(rev.clock()), id(commit))
+    }
+
+    /// The subject of an account's commits.
+    pub(super) fn of_commits(did: &str) -> u64 {
+        Name::new([did, "commit", ""], 0, 0).subject
     }
 
     pub fn account(did: &str, status: Option<&str>, time: i64) -> Name {
@@ -160,6 +166,25 @@ pub struct WasRefused {
     pub seq: u64,
 }
 component::request!(WasRefused => bool = "atproto.refused/1");
+
+/// Asks the mesh for the highest number that a server had reached before it went back. The reply is 0 if it never has.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub struct Reused {
+    pub server: String,
+}
+component::request!(Reused => u64 = "atproto.reused/1");
+
+/// Asks our own relay whether it has read a server's stream beyond this number, or to its end.
+///
+/// Only a connection that is younger than the missing event counts, because an older one may be dead and not yet closed.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub struct HasCaughtUp {
+    pub server: String,
+    pub seq: u64,
+    /// The audit has known of the event for at least this long.
+    pub age: Duration,
+}
+component::request!(HasCaughtUp => bool = "atproto.caught-up/1");
 
 /// Asks the audit for the `#account` and `#identity` events that are missing on the relay.
 #[derive(Clone, Copy, Debug, Serialize, Deserialize)]

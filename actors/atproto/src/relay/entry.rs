@@ -1,6 +1,6 @@
 //! The entries of the relay's log, and how events of any size get into them.
 
-use crate::stream::intake::{Progress, Recalled, StatusChange, What};
+use crate::stream::intake::{OldProgress, Progress, Recalled, StatusChange, What};
 use contract::codec::{self, BODY_MAX};
 use contract::{Blob, Disk};
 use log::{Failure, Log};
@@ -19,14 +19,16 @@ pub(super) enum Entry {
     Recalled(Recalled),
     /// The front of the next message. A crash may leave parts without their end.
     Part { offset: u64, bytes: Blob },
-    /// An event, with its message from `offset` on.
-    Event { event: Event, offset: u64, progress: Progress },
+    /// An event, as 0.1.1 and 0.1.2 wrote it.
+    EventWithoutAnchor { event: Event, offset: u64, progress: OldProgress },
     /// Replaces the message of an earlier event, so that its file can be removed.
     Copy { seq: u64, offset: u64, bytes: Blob },
     /// Precedes each cut, and follows each restore.
     Base(Base),
     /// Belongs to the next event and its server. It is void if a base comes first.
     Status(StatusChange),
+    /// An event, with its message from `offset` on.
+    Event { event: Event, offset: u64, progress: Progress },
 }
 
 /// An event, and what must become durable with it.

@@ -13,7 +13,7 @@ use crate::stream::intake::{self, Progress, StatusChange, What};
 use crate::stream::outlet::{self, FEED, REPLAY};
 use crate::stream::parts::Joiner;
 use crate::stream::standing::{CommitRequest, TAKEN_DOWN, THROTTLED, UNKNOWN};
-use crate::stream::store::records::{OnceThrottled, Record, Throttled, Upgrade};
+use crate::stream::store::records::{OldServer, OnceThrottled, Record, Throttled, Upgrade};
 use crate::stream::store::{Limits, Store};
 use crate::testing::server::account::Account;
 use crate::testing::server::repository::Envelope;
@@ -289,8 +289,16 @@ impl Rig {
         });
         let (outlet, limits) = (defaults().unwrap(), defaults().unwrap());
         let archive_outage = Duration::from_millis(super::window::ARCHIVE_OUTAGE_MS);
-        let mut config =
-            Config { intake, outlet, limits, server_accounts: 1, taken_down: 0, hidden: 0, archive_outage };
+        let mut config = Config {
+            intake,
+            outlet,
+            limits,
+            server_accounts: 1,
+            public_accounts: 1,
+            taken_down: 0,
+            hidden: 0,
+            archive_outage,
+        };
         change(&mut config);
         self.cell = blueprint::<Serving<Relay>>(Arc::new(config)).boot(&mut self.host).unwrap();
     }
@@ -333,6 +341,17 @@ fn an_older_record_of_throttling_counts_only_for_commits_before_the_upgrade() {
     rig.boot_relay();
     assert_eq!([99, 100].map(|time| rig.omission("did:web:a", 1, time)), [Some(THROTTLED.to_owned()), None]);
     assert_eq!(rig.omission("did:web:b", 1, 99), None);
+}
+
+#[test]
+fn what_an_earlier_release_has_refused_for_no_recorded_cause_is_not_called_hidden() {
+    let mut rig = Rig::new();
+    let disk = &mut Disk::new(&mut rig.host.disk);
+    // The server's last event has the number 7.
+    let server = OldServer::decode(&[7, 2, 7, 0, 0, 0, 0, 0, 0]).unwrap();
+    Store::open(7, Limits::default(), disk).unwrap().put_durably(vec![server.row(SERVER)], disk).unwrap();
+    rig.boot_relay();
+    assert_eq!([7, 8].map(|seq| rig.omission("did:web:a", seq, 1)), [Some(UNKNOWN.to_owned()), None]);
 }
 
 #[test]

@@ -84,25 +84,23 @@ impl Window {
         let mut parts = Parts::default();
         let mut base = None;
         let mut statuses = Vec::new();
-        let log = Log::open("relay.log", ctx, |entry| match entry {
-            Entry::OldEvent(event) => {
-                messages.insert(event.seq, event.message.clone());
-                each(Recovered::Event { event: Box::new(event), progress: None, statuses: Vec::new() });
-            }
-            Entry::Recalled(recalled) => each(Recovered::Recalled(recalled)),
-            Entry::Part { offset, bytes } => parts.add(offset, &bytes),
-            Entry::Event { mut event, offset, progress } => {
-                event.message = parts.finish(offset, event.message);
-                messages.insert(event.seq, event.message.clone());
-                let statuses = std::mem::take(&mut statuses);
-                each(Recovered::Event { event: Box::new(event), progress: Some(progress), statuses });
-            }
-            Entry::Copy { seq, offset, bytes } => _ = messages.insert(seq, parts.finish(offset, bytes)),
-            Entry::Base(latest) => {
-                statuses.clear();
-                base = Some(latest);
-            }
-            Entry::Status(change) => statuses.push(change),
+        let log = Log::open("relay.log", ctx, |entry| {
+            let (mut event, offset, progress) = match entry {
+                Entry::OldEvent(event) => (event, 0, None),
+                Entry::EventWithoutAnchor { event, offset, progress } => (event, offset, Some(progress.into())),
+                Entry::Event { event, offset, progress } => (event, offset, Some(progress)),
+                Entry::Recalled(recalled) => return each(Recovered::Recalled(recalled)),
+                Entry::Part { offset, bytes } => return parts.add(offset, &bytes),
+                Entry::Copy { seq, offset, bytes } => return drop(messages.insert(seq, parts.finish(offset, bytes))),
+                Entry::Base(latest) => {
+                    base = Some(latest);
+                    return statuses.clear();
+                }
+                Entry::Status(change) => return statuses.push(change),
+            };
+            event.message = parts.finish(offset, event.message);
+            messages.insert(event.seq, event.message.clone());
+            each(Recovered::Event { event: Box::new(event), progress, statuses: std::mem::take(&mut statuses) });
         })?;
         // In 0.1.0, events had the numbers of their entries.
         let base = base.unwrap_or_else(|| Base { gone: log.start() - 1, ..Base::default() });

@@ -6,7 +6,7 @@
 use crate::identity::syntax::Tid;
 use crate::message::Ask;
 
-/// The status of an account beyond `server_accounts`.
+/// The status of an account beyond `server_accounts` or `public_accounts`.
 pub(crate) const THROTTLED: &str = "throttled";
 /// The status of an account that the relay has taken down.
 pub(crate) const TAKEN_DOWN: &str = "takendown";

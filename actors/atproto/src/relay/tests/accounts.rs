@@ -1,6 +1,7 @@
 //! A relay between two scripted servers and a directory.
 
 use super::*;
+use crate::audit::events::HasCaughtUp;
 use crate::identity::document::Document;
 use crate::identity::syntax::{Datetime, Did};
 use crate::message::{Hosts, Repos, Resolve, Verified, Verify};
@@ -20,6 +21,8 @@ struct World {
     streams: BTreeMap<&'static str, Vec<Blob>>,
     /// The date of the last event, in microseconds.
     clock: i64,
+    /// What the servers say about every account.
+    is_active: bool,
 }
 
 impl World {
@@ -29,7 +32,13 @@ impl World {
         rig.host.disk.in_place = true;
         rig.boot_relay();
         rig.ask(Crawl { servers: vec![SERVER.to_owned(), format!("{NEW}:443/"), NEW.to_owned()] });
-        let mut world = World { rig, homes: [(ANNA, SERVER), (BERT, NEW)].into(), streams: BTreeMap::new(), clock: 0 };
+        let mut world = World {
+            rig,
+            homes: [(ANNA, SERVER), (BERT, NEW)].into(),
+            streams: BTreeMap::new(),
+            clock: 0,
+            is_active: true,
+        };
         world.commit(SERVER, ANNA);
         world.run(10);
         world
@@ -57,13 +66,13 @@ impl World {
         self.rig.cell.deliver(PEER, Box::new(ReplyMessage::<Q> { id, answer }), &mut self.rig.host).unwrap();
     }
 
-    /// The servers never say `FutureCursor`, and call every account active.
+    /// The servers never say `FutureCursor`.
     fn answer(&mut self, request: &dyn std::any::Any) {
         if let Some(RequestMessage { id, question, .. }) = request.downcast_ref::<RequestMessage<Subscribe>>() {
             let cursor = question.cursor.unwrap_or(0);
             let stream = self.streams.get(&*question.server).cloned().unwrap_or_default();
             let page = parts::page(cursor, (1..).zip(stream).skip(cursor as usize), 1 << 20);
-            self.reply::<Subscribe>(*id, StatusRequest::of(question).map_or(page, |it| it.reply(true, "")));
+            self.reply::<Subscribe>(*id, StatusRequest::of(question).map_or(page, |it| it.reply(self.is_active, "")));
         } else if let Some(RequestMessage { id, question, .. }) = request.downcast_ref::<RequestMessage<Resolve>>() {
             let did = Did::parse(&question.did).unwrap();
             let document =
@@ -185,6 +194,60 @@ fn a_server_that_goes_back_silently_is_read_again() {
             assert_eq!(world.relayed(), before + &" commit".repeat(new), "restarts: {restarts}");
         }
     }
+}
+
+#[test]
+fn a_server_whose_clock_goes_back_with_its_numbers_loses_and_repeats_no_event() {
+    for restarts in [false, true] {
+        let mut world = World::new();
+        let then = world.clock;
+        for status in [Some("deactivated"), None, None] {
+            world.status(SERVER, status);
+        }
+        let before = world.relayed();
+        world.streams.get_mut(SERVER).unwrap().truncate(3);
+        world.clock = then;
+        world.is_active = false;
+        world.status(SERVER, Some("deleted"));
+        if restarts {
+            world.rig.host.disk.power_loss();
+            world.rig.host.alarms.clear();
+            world.rig.boot_relay();
+        }
+        assert_eq!(world.relayed(), before + " deleted", "restarts: {restarts}");
+    }
+}
+
+#[test]
+fn a_relay_whose_connection_may_be_dead_has_not_caught_up() {
+    let mut world = World::new();
+    world.status(SERVER, Some("deactivated"));
+    world.run(5);
+    // The scripted server stays silent on the old connection, because it has no higher number.
+    world.streams.get_mut(SERVER).unwrap().truncate(1);
+    world.status(SERVER, Some("deleted"));
+    world.run(5);
+    let has_caught_up = |world: &mut World| {
+        let open = std::mem::take(&mut world.rig.host.sent);
+        let answer = world.rig.ask(HasCaughtUp { server: SERVER.to_owned(), seq: 2, age: Duration::from_secs(60) });
+        world.rig.host.sent = open;
+        answer
+    };
+    assert_eq!(has_caught_up(&mut world), Some(false));
+    world.run(10);
+    assert_eq!(has_caught_up(&mut world), Some(true));
+    assert_eq!(world.relayed(), "commit deactivated deleted");
+}
+
+#[test]
+fn a_deactivation_is_passed_on_although_the_clock_of_its_server_was_set_back() {
+    let mut world = World::new();
+    world.clock += 60_000_000;
+    world.commit(SERVER, ANNA);
+    world.clock = 0;
+    world.status(SERVER, Some("deactivated"));
+    world.status(SERVER, None);
+    assert_eq!(world.relayed(), "commit commit deactivated active");
 }
 
 #[test]

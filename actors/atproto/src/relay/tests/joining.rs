@@ -3,10 +3,9 @@
 use super::*;
 use crate::identity::document::Document;
 use crate::identity::syntax::Did;
-use crate::message::{Resolve, Verified, Verify};
+use crate::message::{PublicCrawl, Resolve, Verified, Verify};
 use crate::repair::{Chunk, ChunkRequest};
 use crate::stream::parts;
-use crate::stream::store::records::Contact;
 use crate::testing::server::repository::Repository;
 use crate::wire::car::write_rootless_car;
 use crate::wire::{Blocks, Commit};
@@ -41,11 +40,19 @@ fn did(name: char) -> String {
 impl World {
     /// Each letter of `old` is an account whose commit has expired before the first contact.
     fn new(old: &str, server_accounts: u64) -> World {
+        let mut world = World::unconnected(Crawl { servers: vec![SERVER.to_owned()] });
+        world.lose(old);
+        world.restart(server_accounts);
+        world.run();
+        world
+    }
+
+    fn unconnected(request: impl Question) -> World {
         let mut rig = Rig::new();
         rig.host.disk.in_place = true;
         rig.boot_relay();
-        rig.ask(Crawl { servers: vec![SERVER.to_owned()] });
-        let mut world = World {
+        rig.ask(request);
+        World {
             rig,
             repositories: BTreeMap::new(),
             stream: Vec::new(),
@@ -57,11 +64,7 @@ impl World {
             spacing: Duration::ZERO,
             ready_at: Time::ZERO,
             refusals: 0,
-        };
-        world.lose(old);
-        world.restart(server_accounts);
-        world.run();
-        world
+        }
     }
 
     fn restart(&mut self, server_accounts: u64) {
@@ -69,14 +72,6 @@ impl World {
         self.rig.host.alarms.clear();
         self.rig.host.sent.clear();
         self.rig.boot_relay_with(server_accounts);
-    }
-
-    /// Gives the first contact a date, because that of the test host is always 0.
-    fn date_contact(&mut self, microseconds: u64) {
-        let contact = Contact::Late { microseconds, is_calibrated: false }.row(SERVER);
-        let disk = &mut Disk::new(&mut self.rig.host.disk);
-        Store::open(7, Limits::default(), disk).unwrap().put_durably(vec![contact], disk).unwrap();
-        self.restart(9);
     }
 
     fn post(&mut self, names: &str) {
@@ -203,12 +198,13 @@ impl World {
 }
 
 #[test]
-fn a_first_contact_costs_no_request_and_no_place_even_after_a_restart() {
+fn a_first_contact_costs_only_listings_and_no_place_even_after_a_restart() {
     let mut world = World::new("abc", 1);
+    // Without an event there is no cursor, so only another listing can show that nothing has expired meanwhile.
     world.restart(1);
     world.run();
     world.post("c");
-    assert_eq!((&*world.run(), world.calls.len()), ("c", 0));
+    assert_eq!((&*world.run(), world.calls.join(" ")), ("c", "listRepos listRepos".to_owned()));
 }
 
 #[test]
@@ -223,26 +219,62 @@ fn the_first_events_of_a_server_that_was_empty_can_be_lost() {
 #[test]
 fn a_later_gap_costs_requests_only_for_the_accounts_that_changed() {
     let mut world = World::new("abcd", 9);
-    world.date_contact(1_000);
     world.post("ab");
     world.run();
     world.lose("bc");
     world.restart(9);
     assert_eq!(world.run(), "a b !b +c !c");
-    assert_eq!(["listRepos", "getRepoStatus", "getBlocks", "getRepo"].map(|it| world.calls(it)), [1, 2, 2, 0]);
+    assert_eq!(["listRepos", "getRepoStatus", "getBlocks", "getRepo"].map(|it| world.calls(it)), [2, 2, 2, 0]);
     world.lose("a");
     world.repositories.remove(&did('a'));
     assert_eq!(world.run(), "a b !b +c !c -a", "an account that is no longer listed is checked");
 }
 
 #[test]
-fn one_ancient_commit_does_not_make_other_old_accounts_recent() {
-    let mut world = World::new("a", 9);
-    world.date_contact(365 * 86_400_000_000);
-    world.post("a");
+fn an_idle_account_that_writes_in_a_gap_is_repaired_whatever_the_date_of_its_revision() {
+    // No event is read before the gap, and all revisions are from 1970.
+    let mut world = World::unconnected(Crawl { servers: vec![SERVER.to_owned()] });
+    world.lose("ab");
+    world.restart(9);
     world.run();
     world.lose("b");
+    assert_eq!(world.run(), "+b !b");
+}
+
+#[test]
+fn a_census_does_not_count_what_was_written_in_a_gap() {
+    let mut world = World::unconnected(Crawl { servers: vec![SERVER.to_owned()] });
+    world.ignored = Some("listRepos");
+    world.lose("a");
+    world.post("b");
+    world.restart(9);
+    world.run();
+    world.lose("a");
+    world.ignored = None;
+    world.run();
+    assert_eq!(world.run(), "b +a !a");
+    assert_eq!(world.rig.host.count("relay.census_taken"), 1);
+}
+
+#[test]
+fn a_server_that_asked_for_itself_is_limited_until_the_operator_names_it() {
+    let mut world = World::unconnected(PublicCrawl { server: SERVER.to_owned() });
+    world.post("abc");
+    world.restart(9);
     assert_eq!(world.run(), "a");
+    world.rig.ask(Crawl { servers: vec![SERVER.to_owned()] });
+    assert_eq!(world.run(), "a +b !b +c !c");
+    world.rig.ask(PublicCrawl { server: SERVER.to_owned() });
+    world.post("d");
+    world.restart(9);
+    assert_eq!(world.run(), "a +b !b +c !c d");
+}
+
+#[test]
+fn by_default_a_named_server_has_room_for_all_its_accounts() {
+    let knobs = crate::roles().into_iter().find(|role| role.name == "relay").unwrap().knobs;
+    let limit = knobs.iter().find(|knob| knob.name == "server_accounts").unwrap();
+    assert_eq!(limit.default, limit.most);
 }
 
 #[test]

@@ -15,7 +15,7 @@ use super::omissions::Omissions;
 use super::{Head, Intake, Progress, Recalled, What};
 use crate::message::Repo;
 use crate::stream::store::keys::{self, Keys};
-use crate::stream::store::records::{Account, GapsAtLookup, Record, Server, Trust};
+use crate::stream::store::records::{Account, GapsAtLookup, OldServer, Record, Server, Trust};
 use crate::stream::store::{Limits, Store};
 use component::{Ctx, Service};
 use contract::{Disk, Halt, limit, mark};
@@ -189,13 +189,17 @@ impl Intake {
         let limits = Limits::of(ctx);
         let disk = &mut ctx.disk();
         let store = Store::open(random, limits, disk)?;
-        Server::scan("", &store, disk, |address, server| {
+        let mut servers = BTreeMap::new();
+        for (address, OldServer { progress, accounts }) in OldServer::page("", usize::MAX, &store, disk)? {
+            servers.insert(address, Server { progress: progress.into(), accounts });
+        }
+        servers.append(&mut Server::page("", usize::MAX, &store, disk)?);
+        for (address, server) in servers {
             self.resume(&address, server.progress.clone());
             self.sources[self.accounts.servers.len()].limits.accounts = server.accounts;
             self.accounts.servers.push(server);
-            true
-        })?;
-        self.read_postdated(&store, disk)?;
+        }
+        self.read_changes(&store, disk)?;
         self.accounts.gaps = Gaps::read(&store, disk)?;
         self.accounts.store = Some(store);
         self.accounts.keys = Keys::open(disk);
@@ -326,8 +330,8 @@ impl Intake {
                 store.put(current.row(&source.address));
                 *stored = current;
             }
-            if std::mem::take(&mut source.is_postdated_dirty) {
-                store.put(source.postdated.row(&source.address));
+            if std::mem::take(&mut source.are_changes_dirty) {
+                store.put(source.changes.row(&source.address));
             }
         }
         for (did, known) in cached.iter_mut().filter(|(_, known)| known.is_dirty) {

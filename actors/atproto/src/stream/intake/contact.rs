@@ -1,19 +1,20 @@
 //! Tells a server's past from a gap in its stream.
 //!
 //! A new server is read from the cursor 0, and the reference server answers that with `OutdatedCursor` once its first event has
-//! expired. Nothing is lost then, because consumers have had nothing from that server. The relay remembers where the past ends,
-//! so that a later gap does not bring up the accounts that have been idle all along.
+//! expired. Nothing is lost then, because consumers have had nothing from that server. A later gap must not bring up the
+//! accounts that have been idle all along. So the relay takes a [census](super::resync) of their revisions, and needs no clock
+//! to tell which ones have written since. Until then, it spares only the accounts that have been idle for a long time.
 
 use super::Intake;
 use crate::identity::syntax::Tid;
 use crate::planted::Defect;
-use crate::stream::store::records::Contact;
+use crate::stream::store::records::{Baseline, Contact, Record, Throttled};
 use crate::wire::Frame;
 use component::{Ctx, Service};
 use contract::{Blob, mark};
 
-/// How far a server's first commit may move the end of its past back. That commit is not verified yet, and may have any date.
-const CORRECTION_MICROSECONDS_MAX: u64 = 30 * 86_400_000_000;
+/// Without a census, a revision belongs to the past if it precedes the first contact by this much. Clocks may differ by less.
+const CLOCK_ERROR_MICROSECONDS_MAX: u64 = 30 * 86_400_000_000;
 
 impl Intake {
     /// Examines a reply before its events are queued, and removes the notice that only reports the server's past.
@@ -42,34 +43,44 @@ impl Intake {
             };
             if has_notice && source.contact != Some(Contact::Missed) {
                 messages.remove(0);
+                // The same notice would report events that have come and expired since the census.
+                if before == Some(Contact::Listed) {
+                    self.resync.mark_server(server);
+                }
             }
         }
-        if let Some(Contact::Late { microseconds, is_calibrated: false }) = source.contact
-            && let Some(rev) = frames(messages).find_map(|frame| revision(&frame))
-        {
-            let earliest = microseconds.saturating_sub(CORRECTION_MICROSECONDS_MAX);
-            let microseconds = rev.microseconds().clamp(earliest, microseconds);
-            source.contact = Some(Contact::Late { microseconds, is_calibrated: true });
-        }
         if source.contact != before {
-            self.resync.store_contact(server);
+            self.resync.store_contact(server, source.contact);
         }
     }
 
     /// Whether an account with this last revision has been idle since before the first contact with its server.
-    pub(super) fn is_dormant(&self, server: usize, did: &str, rev: Tid) -> bool {
-        let Some(Contact::Late { microseconds, .. }) = self.sources[server].contact else { return false };
-        let is_unknown = self.accounts.get(did).is_none_or(|it| it.server.is_none() && it.inactive.is_empty());
-        is_unknown && rev.microseconds() < microseconds
+    pub(super) fn is_dormant<S: Service>(&mut self, server: usize, did: &str, rev: Tid, ctx: &mut Ctx<'_, S>) -> bool {
+        if self.accounts.get(did).is_some_and(|it| it.server.is_some() || !it.inactive.is_empty()) {
+            return false;
+        }
+        let source = &self.sources[server];
+        match (source.contact, &self.accounts.store) {
+            (Some(Contact::Late { microseconds, .. }), _) => {
+                // If our clock was far ahead at the contact, the other two dates are earlier.
+                let dates = [ctx.wall().0 / 1_000, source.latest.time].into_iter().filter(|date| *date > 0);
+                let contact = dates.map(i64::cast_unsigned).fold(microseconds, u64::min);
+                rev.microseconds() < contact.saturating_sub(CLOCK_ERROR_MICROSECONDS_MAX)
+            }
+            (Some(Contact::Listed), Some(store)) => {
+                match Baseline::get(&Throttled::key(did, &source.address), store, &mut ctx.disk()) {
+                    Ok(baseline) => baseline.is_some_and(|Baseline(listed)| listed == rev),
+                    Err(failure) => {
+                        self.accounts.failure = Some(failure);
+                        false
+                    }
+                }
+            }
+            _ => false,
+        }
     }
 }
 
 fn frames(messages: &[Blob]) -> impl Iterator<Item = Frame<'_>> {
     messages.iter().filter_map(|message| Frame::decode(message).ok())
-}
-
-/// The revision of a `#commit`. That of a `#sync` may be years old.
-fn revision(frame: &Frame<'_>) -> Option<Tid> {
-    let Frame::Commit(event) = frame else { return None };
-    Tid::parse(event.rev).ok()
 }

@@ -4,9 +4,8 @@ use super::signed::Signed;
 use crate::identity::syntax::{Datetime, Did};
 use crate::message::Verified;
 use crate::stream::store::progress::Stamp;
-use crate::wire::{Cid, Frame};
+use crate::wire::Frame;
 use contract::Blob;
-use std::mem::{Discriminant, discriminant};
 
 /// Longer reasons are cut, because they are stored with the account. The protocol's have at most 14 characters.
 pub(super) const STATUS_CHARS: usize = 64;
@@ -23,7 +22,7 @@ pub(super) struct Event {
     pub(super) message: Blob,
     /// The length of the message as it came.
     len: usize,
-    /// Whether it was processed before the server went back.
+    /// Whether its number and date are from before the server went back. A wrong clock makes new events look so too.
     pub(super) is_replayed: bool,
     /// Whether it is dated well before an earlier event of its server.
     pub(super) is_backdated: bool,
@@ -35,14 +34,6 @@ pub(super) struct Event {
     pub(super) resolved: Option<Resolved>,
     pub(super) status: Option<Status>,
     pub(super) check: Option<Check>,
-}
-
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub(super) struct Fingerprint {
-    time: i64,
-    did: String,
-    kind: Discriminant<Kind>,
-    commit: Option<Cid>,
 }
 
 #[derive(Clone, Debug)]
@@ -123,13 +114,25 @@ impl Event {
     }
 
     /// Tells it from another event of the same number, however the server encodes it.
-    pub(super) fn fingerprint(&self) -> Fingerprint {
-        let commit = if let Kind::Signed(signed) = &self.kind { Some(signed.commit) } else { None };
-        Fingerprint { time: self.time, did: self.did.clone(), kind: discriminant(&self.kind), commit }
+    pub(super) fn digest(&self) -> u64 {
+        digest(&self.did, self.time, &self.kind)
     }
 
     /// The memory that it takes.
     pub(super) fn bytes(&self) -> usize {
         self.len + 512
     }
+}
+
+/// Identifies an event without its number. The value is stored, so it must never change.
+pub(super) fn digest(did: &str, time: i64, kind: &Kind) -> u64 {
+    let (tag, content): (u8, &[u8]) = match kind {
+        Kind::Signed(signed) => (0, signed.commit.as_bytes()),
+        Kind::Identity => (1, &[]),
+        Kind::Account(None) => (2, &[]),
+        Kind::Account(Some(why)) => (3, why.as_bytes()),
+        Kind::Other => (4, &[]),
+    };
+    let hash = blake3::hash(&[&time.to_le_bytes()[..], did.as_bytes(), &[0, tag], content].concat());
+    u64::from_le_bytes(hash.as_bytes().as_chunks().0[0])
 }

@@ -197,7 +197,7 @@ impl Held {
         let Some(lane) = lane.filter(|lane| lane.missing.is_some_and(|missing| missing <= event.seq)) else { return };
         lane.missing = Some(event.seq + 1);
         event.is_replayed &= event.stamp() <= lane.done;
-        let is_this = |evicted: &Event| evicted.seq == event.seq && evicted.fingerprint() == event.fingerprint();
+        let is_this = |evicted: &Event| evicted.seq == event.seq && evicted.digest() == event.digest();
         if let Some(evicted) = lane.evicted.take().filter(|evicted| is_this(evicted)) {
             (event.lookups, event.resolved, event.status) = (evicted.lookups, evicted.resolved, evicted.status);
         }

@@ -150,6 +150,8 @@ impl Intake {
         let was_taken_down = TakenDown::get(&key, store, disk)?.unwrap_or_default().0.contains(number(commit.rev));
         // Takedowns are recorded only for commits, and earlier releases recorded none.
         let may_lack_record = !commit.has_commit() || self.may_have_refused(commit.server, commit.seq);
+        let is_inherited =
+            self.find(commit.server).is_some_and(|it| (1..=self.sources[it as usize].inherited).contains(&commit.seq));
         Ok(match (was_throttled, was_taken_down) {
             (Some(true), _) => Some(THROTTLED),
             (_, Some(true)) => Some(TAKEN_DOWN),
@@ -159,7 +161,12 @@ impl Intake {
             _ if barred == Some(TAKEN_DOWN) && may_lack_record => Some(TAKEN_DOWN),
             (Some(false), Some(false)) => {
                 let is_full = barred == Some(THROTTLED);
-                (is_unrecorded && (is_full || OnceThrottled::get(&key, store, disk)?.is_some())).then_some(THROTTLED)
+                if is_unrecorded && (is_full || OnceThrottled::get(&key, store, disk)?.is_some()) {
+                    Some(THROTTLED)
+                } else {
+                    // An earlier release did not record a takedown, or a cause such as its clock.
+                    (is_inherited && may_lack_record).then_some(UNKNOWN)
+                }
             }
             _ => Some(UNKNOWN),
         })

@@ -2,6 +2,7 @@
 //!
 //! A new connection starts one event early. That event, the *anchor*, must be the one that was read under its number before.
 //! If it is missing, earlier events decide: none may be newer than all that were read, and the stream may not end among them.
+//! That relies on the server's clock, so its accounts are checked too.
 
 use super::event::Event;
 use super::source::Source;
@@ -11,7 +12,7 @@ use crate::stream::parts::RECONNECTED;
 use crate::stream::store::progress::Stamp;
 use crate::wire::Frame;
 use component::{Ctx, Service};
-use contract::Blob;
+use contract::{Blob, Time};
 
 /// The `seq` of a server's latest stamp if its date lay too far ahead to be stored.
 pub(super) const CLAMPED: u64 = u64::MAX;
@@ -28,6 +29,15 @@ pub(super) enum Continuity {
     Probing(Probe),
     /// The probe has ended away from the cursor, so the gateway connects once more.
     Returning,
+}
+
+/// A new connection that the audit asks for, because the mesh has seen the server go back.
+#[derive(Clone, Copy, Debug, Default)]
+pub(super) enum Renewal {
+    #[default]
+    Unrequested,
+    Due,
+    At(Time),
 }
 
 #[derive(Clone, Copy, Debug, Default)]
@@ -47,7 +57,7 @@ enum Finding {
     /// The server no longer keeps events that old.
     Expired,
     WentBack,
-    /// The anchor was dated too far ahead, and is not remembered or differs.
+    /// An earlier release has stored no digest of the anchor, and its date lay too far ahead to be stored.
     Unsure,
     /// An error is at this index.
     Error(usize),
@@ -64,11 +74,20 @@ impl Source {
     pub(super) fn reconnect(&mut self, connection: u64) {
         self.connection = Some(connection);
         self.continuity = match self.anchor().checked_sub(1) {
-            Some(cursor) if self.last_queued.is_some() || self.latest.time > 0 => {
+            Some(cursor) if self.last_read.is_some() || self.latest.time > 0 => {
                 Continuity::Probing(Probe { cursor, ..Probe::default() })
             }
             _ => Continuity::Confirmed,
         };
+    }
+
+    /// Starts a new connection if one is due. No request may be open.
+    pub(super) fn renew<S: Service>(&mut self, ctx: &mut Ctx<'_, S>) {
+        if matches!(self.renewal, Renewal::Due) && self.reread.is_none() && !self.joiner.is_joining() {
+            self.renewal = Renewal::At(ctx.now());
+            self.is_at_end = false;
+            self.reconnect(ctx.random());
+        }
     }
 
     /// Where the next request begins.
@@ -113,6 +132,7 @@ impl Source {
             }
             Finding::Skipped(_) if !probe.is_searching => {
                 self.continuity = search(self.anchor().saturating_sub(SEARCHED));
+                self.has_gap = true;
             }
             // Another connection would be unchecked, and the server may go back before it is made.
             Finding::Skipped(index) if batch.cursor >= self.cursor => {
@@ -153,11 +173,9 @@ impl Source {
                 return Finding::Skipped(earlier);
             }
             let is_anchor = event.seq == self.anchor();
-            let is_new = match &self.last_queued {
-                Some(known) if is_anchor => *known != event.fingerprint(),
-                None if is_anchor && latest.seq == CLAMPED && event.stamp() != self.postdated.last => {
-                    return Finding::Unsure;
-                }
+            let is_new = match self.last_read {
+                Some(known) if is_anchor => known != event.digest(),
+                None if is_anchor && latest.seq == CLAMPED => return Finding::Unsure,
                 // `latest` omits earlier events that were dated too far ahead. It would say if the anchor was one of them.
                 _ => latest.seq != CLAMPED && event.stamp() > latest && (is_anchor || event.time <= horizon),
             };

@@ -1,7 +1,9 @@
 //! Where the intake resumes a server's stream after a restart.
 
-use super::Intake;
+use super::probe::{Continuity, Renewal};
+use super::{Intake, Source};
 use crate::stream::store::progress::{Progress, Stored};
+use contract::{Duration, Time};
 
 impl Intake {
     /// How far a server is processed. Store it only when all arrivals are durable.
@@ -16,16 +18,19 @@ impl Intake {
     }
 
     fn progress_with(&self, server: u32, held: Stored) -> Progress {
-        let source = &self.sources[server as usize];
-        Progress { seq: source.seq, latest: source.latest, rewound: source.rewound, held }
+        let Source { seq, latest, rewound, last_processed: anchor, inherited, .. } = self.sources[server as usize];
+        Progress { seq, latest, rewound, held, anchor, inherited }
     }
 
     /// Applies what was stored, in the same order, before the server is opened.
-    pub fn resume(&mut self, address: &str, Progress { seq, latest, rewound, held }: Progress) {
+    pub fn resume(&mut self, address: &str, Progress { seq, latest, rewound, held, anchor, inherited }: Progress) {
         let server = self.number(address) as usize;
         let source = &mut self.sources[server];
         source.seq = seq;
         source.cursor = seq;
+        source.last_read = anchor;
+        source.last_processed = anchor;
+        source.inherited = inherited;
         source.latest = latest;
         source.rewound = rewound;
         source.is_replaying = rewound.seq > 0;
@@ -44,6 +49,24 @@ impl Intake {
         let source = &self.sources[server as usize];
         let is_too_low = did.is_empty() && source.is_replaying;
         if source.has_replied && !is_too_low && !source.held.has(did) { source.seq } else { 0 }
+    }
+
+    /// The highest number that a server had reached before it went back, or 0.
+    pub(crate) fn reused(&self, address: &str) -> u64 {
+        self.find(address).map_or(0, |server| self.sources[server as usize].rewound.seq)
+    }
+
+    /// Whether a server is processed beyond `seq`, or to the end of its stream, on a connection that is at most `age` old.
+    /// An older connection is replaced.
+    pub(crate) fn has_caught_up(&mut self, address: &str, seq: u64, age: Duration, now: Time) -> bool {
+        let Some(server) = self.find(address) else { return false };
+        let source = &mut self.sources[server as usize];
+        if !matches!(source.renewal, Renewal::At(at) if now.since(at) <= age) {
+            source.renewal = Renewal::Due;
+            return false;
+        }
+        let is_beyond = matches!(source.continuity, Continuity::Confirmed) && source.seq > seq;
+        source.has_replied && (is_beyond || source.is_at_end && source.queue.is_empty())
     }
 
     /// Lets accounts overtake one whose lookup is slow. The owner must then store [`Self::advance`] with each arrival.

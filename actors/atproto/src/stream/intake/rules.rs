@@ -1,5 +1,6 @@
 //! Decides about an event once all earlier ones of its account are decided.
 
+use super::changes::Novelty;
 use super::event::{Check, Event, Kind, Resolved, Status};
 use super::signed::Signed;
 use super::{Arrival, Checking, Head, Intake, New, Owner, What};
@@ -36,10 +37,6 @@ enum Home {
 
 impl Intake {
     pub(super) fn decide<S: Owner>(&mut self, server: usize, event: &mut Event, ctx: &mut Ctx<'_, S>) -> Next {
-        if self.sources[server].repeats_postdated(event) {
-            ctx.mark(mark!("intake.postdated_repeat"));
-            event.is_replayed = true;
-        }
         let next = self.apply_rules(server, event, ctx);
         if matches!(next, Next::Pass(_) | Next::Drop) && !matches!(event.kind, Kind::Other) {
             self.note_decision(server as u32, event.seq, matches!(next, Next::Drop));
@@ -57,11 +54,7 @@ impl Intake {
             Kind::Other => Next::Drop,
             _ if !self.load(&event.did, ctx) => Next::Check,
             Kind::Signed(signed) => self.examine(server, event, &signed, ctx),
-            Kind::Identity if event.is_replayed => {
-                // The server's clock may be wrong, and the event new.
-                self.forget_identity(&event.did);
-                Next::Drop
-            }
+            Kind::Identity | Kind::Account(_) if self.is_repeated(server, event, ctx) => Next::Drop,
             Kind::Identity if event.resolved.is_none() => {
                 self.resolve(server, &event.did, ctx);
                 Next::Lookup
@@ -75,12 +68,66 @@ impl Intake {
                 }
                 Next::Pass(What::Identity)
             }
-            Kind::Account(off) if event.is_replayed => {
-                self.sources[server].replay_status(&event.did, off.is_none());
-                Next::Drop
-            }
-            Kind::Account(off) => self.change_status(server, event, off, ctx),
+            Kind::Account(off) => match self.doubt_status(server, event, off.as_deref(), ctx) {
+                Some(next) => next,
+                None => self.change_status(server, event, off, ctx),
+            },
         }
+    }
+
+    /// Whether an `#identity` or `#account` was passed on before. If only its date says so, the account is checked.
+    fn is_repeated<S: Owner>(&mut self, server: usize, event: &Event, ctx: &mut Ctx<'_, S>) -> bool {
+        let source = &mut self.sources[server];
+        let novelty = source.novelty(event);
+        if novelty == Novelty::Repeated && !event.is_replayed {
+            ctx.mark(mark!("intake.postdated_repeat"));
+        }
+        if let Kind::Account(off) = &event.kind
+            && (event.is_replayed || novelty == Novelty::Repeated)
+        {
+            source.replay_status(&event.did, off.is_none());
+        }
+        match (novelty, &event.kind) {
+            (Novelty::PresumablyRepeated, Kind::Identity) => self.forget_identity(&event.did),
+            (Novelty::PresumablyRepeated, Kind::Account(off)) if self.status(server, &event.did) != off.as_deref() => {
+                self.resync.mark_account(server, &event.did, ctx.now());
+            }
+            _ => {}
+        }
+        novelty != Novelty::New
+    }
+
+    /// Why an account is inactive on a server.
+    fn status(&self, server: usize, did: &str) -> Option<&str> {
+        self.accounts.get(did)?.status(&self.sources[server].address)
+    }
+
+    /// A status with an old date is new if the server's clock was set back, and otherwise out of date, so the server is asked.
+    /// `None` if the status counts.
+    fn doubt_status<S: Owner>(
+        &mut self,
+        server: usize,
+        event: &Event,
+        off: Option<&str>,
+        ctx: &mut Ctx<'_, S>,
+    ) -> Option<Next> {
+        let is_later = |head: Head| head.rev.microseconds().cast_signed() > event.time;
+        let precedes_commit = off.is_some() && event.is_backdated && self.head(&event.did).is_some_and(is_later);
+        // A check can undo any other status, but not a deletion.
+        let may_be_copy = precedes_commit && (off == Some("deleted") || self.sources[server].has_passed_copy(event));
+        let may_be_overtaken = event.is_replayed && self.status(server, &event.did) != off;
+        let next = match &event.status {
+            _ if !may_be_copy && !may_be_overtaken => None,
+            None => {
+                self.ask_status(server, &event.did, ctx);
+                return Some(Next::Lookup);
+            }
+            Some(status) => (matches!(status, Status::Active(_)) != off.is_none()).then_some(Next::Drop),
+        };
+        if precedes_commit || next.is_some() {
+            self.resync.mark_account(server, &event.did, ctx.now());
+        }
+        next
     }
 
     /// No signature covers a status, so only a lookup that began after the event can show that this server may state it.
@@ -114,18 +161,6 @@ impl Intake {
                 }
                 self.set_status(server as u32, &event.did, off.as_deref());
                 return Next::Drop;
-            }
-        }
-        // The server may be repeating an old event under a new number, or its clock was set back.
-        let is_later = |head: Head| head.rev.microseconds().cast_signed() > event.time;
-        if off.is_some() && event.is_backdated && self.head(&event.did).is_some_and(is_later) {
-            match event.status {
-                None => {
-                    self.ask_status(server, &event.did, ctx);
-                    return Next::Lookup;
-                }
-                Some(Status::Active(_)) => return Next::Drop,
-                Some(Status::Inactive) => {}
             }
         }
         self.accept_status(server, &event.did, off.as_deref(), ctx.now());
@@ -231,9 +266,6 @@ impl Intake {
         signed: &Signed,
         ctx: &mut Ctx<'_, S>,
     ) -> Next {
-        if event.is_replayed {
-            return Next::Drop;
-        }
         self.activate(server, event, ctx).unwrap_or_else(|| self.refuse(server, event, signed, "inactive", ctx))
     }
 

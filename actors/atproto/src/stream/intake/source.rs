@@ -1,15 +1,15 @@
 //! Reads a server's stream into a bounded queue.
 
-use super::event::{Event, Fingerprint, Kind};
+use super::event::{Event, Kind};
 use super::held::Held;
-use super::probe::{CLAMPED, Continuity};
+use super::probe::{CLAMPED, Continuity, Renewal};
 use super::{Intake, Owner};
 use crate::message::{Batch, Subscribe};
 use crate::planted::Defect;
 use crate::stream::limits::Limits;
 use crate::stream::parts::{Joiner, SKIPPED};
 use crate::stream::store::progress::{Rewound, Stamp};
-use crate::stream::store::records::{Contact, Postdated};
+use crate::stream::store::records::{Changes, Contact};
 use crate::stream::{FUTURE_MICROSECONDS, gateway_index};
 use crate::wire::Frame;
 use crate::wire::frame::{FRAME_BYTES_MAX, FrameError};
@@ -37,6 +37,8 @@ pub(super) struct Source {
     pub(super) owner: &'static str,
     pub(super) connection: Option<u64>,
     pub(super) contact: Option<Contact>,
+    /// Whether it is followed only at its own request.
+    pub(super) is_public: bool,
     /// Events that were invalid.
     pub(super) refused: u64,
     /// Whether the last request timed out.
@@ -56,14 +58,19 @@ pub(super) struct Source {
     pub(super) seq: u64,
     /// The latest event up to there.
     pub(super) latest: Stamp,
-    pub(super) postdated: Postdated,
-    /// Whether that differs from the last checkpoint.
-    pub(super) is_postdated_dirty: bool,
+    /// The digest of event `seq`. Earlier releases stored none.
+    pub(super) last_processed: Option<u64>,
+    /// Events up to this one were decided by a release that recorded less about them.
+    pub(super) inherited: u64,
+    pub(super) changes: Changes,
+    /// Whether they differ from the last checkpoint.
+    pub(super) are_changes_dirty: bool,
     /// The last event that was queued.
     pub(super) queued: u64,
-    /// The fingerprint of that event. After a restart, only `latest` can tell it from a new one.
-    pub(super) last_queued: Option<Fingerprint>,
+    /// The digest of the last event that was read.
+    pub(super) last_read: Option<u64>,
     pub(super) continuity: Continuity,
+    pub(super) renewal: Renewal,
     /// Where the stream continues.
     pub(super) cursor: u64,
     /// Replaces `cursor` while events of held accounts are read again.
@@ -140,6 +147,7 @@ impl Intake {
             }
         }
         if has_room || source.reread.is_some() {
+            source.renew(ctx);
             self.ask(server, ctx);
         }
     }
@@ -242,7 +250,7 @@ impl Source {
             }
             if event.seq > 0 {
                 self.queued = event.seq;
-                self.last_queued = Some(event.fingerprint());
+                self.last_read = Some(event.digest());
             }
             self.queue_bytes += event.bytes();
             self.queue.push_back(event);
@@ -297,7 +305,8 @@ impl Source {
         self.cursor = 0;
         self.queue_bytes = 0;
         self.prepared = 0;
-        self.last_queued = None;
+        self.last_read = None;
+        self.last_processed = None;
         self.queue.clear();
         self.held.rewind();
         self.reconnect(ctx.random());
@@ -307,7 +316,10 @@ impl Source {
     pub(super) fn pass_over(&mut self, event: &Event, wall_microseconds: i64) {
         self.queue_bytes -= event.bytes();
         self.prepared = self.prepared.saturating_sub(1);
-        self.seq = self.seq.max(event.seq);
+        if event.seq > self.seq {
+            self.seq = event.seq;
+            self.last_processed = Some(event.digest());
+        }
         self.is_replaying &= event.is_replayed;
         if !self.is_replaying && self.held.is_empty() {
             self.inactive_in_replay.clear();
@@ -316,7 +328,6 @@ impl Source {
         self.latest = self.latest.max(Stamp { time, seq: event.seq });
         if time < event.time {
             self.latest.seq = CLAMPED;
-            self.note_postdated(event.stamp());
         }
     }
 

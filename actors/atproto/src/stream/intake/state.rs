@@ -48,6 +48,7 @@ impl Intake {
         let source = &mut self.sources[server as usize];
         source.seq = seq;
         source.cursor = seq;
+        source.inherited = seq;
         if let What::Account(off) = what {
             self.set_status(server, did, off.as_deref());
         }
@@ -156,6 +157,7 @@ impl Intake {
                     let server = self.number(&address) as usize;
                     self.sources[server].seq = seq;
                     self.sources[server].cursor = seq;
+                    self.sources[server].inherited = seq;
                 }
             }
             Recalled::Accounts(accounts) => {

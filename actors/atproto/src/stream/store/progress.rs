@@ -23,6 +23,25 @@ pub struct Progress {
     pub(crate) latest: Stamp,
     pub(crate) rewound: Rewound,
     pub(crate) held: Stored,
+    /// A digest of event `seq`, by which a new connection recognises it.
+    pub(crate) anchor: Option<u64>,
+    /// Events up to this one were decided by a release that recorded less about them.
+    pub(crate) inherited: u64,
+}
+
+/// [`Progress`] as 0.1.1 and 0.1.2 stored it. It is only read.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub(crate) struct OldProgress {
+    seq: u64,
+    latest: Stamp,
+    rewound: Rewound,
+    held: Stored,
+}
+
+impl From<OldProgress> for Progress {
+    fn from(OldProgress { seq, latest, rewound, held }: OldProgress) -> Progress {
+        Progress { seq, latest, rewound, held, anchor: None, inherited: seq.max(rewound.seq) }
+    }
 }
 
 /// How far a server had got before it went back.
@@ -32,7 +51,7 @@ pub(crate) struct Rewound {
     pub(crate) latest: Stamp,
 }
 
-/// Orders a server's events even if it has used numbers twice.
+/// Orders a server's events even if it has used numbers twice, provided that its clock is right.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub(crate) struct Stamp {
     pub(crate) time: i64,

@@ -1,9 +1,10 @@
 //! The rows of the store. A key is a tag, followed by a DID or a server's address.
 
-use super::progress::{Head, Progress, Stamp};
+use super::progress::{Head, OldProgress, Progress, Stamp};
 use super::spans::Spans;
 use super::{Row, Store, keys};
 use crate::identity::document::{ADDRESS_BYTES_MAX, without_default_port};
+use crate::identity::syntax::Tid;
 use crate::message::Repo;
 use contract::{Disk, Halt, Wall, codec};
 use serde::de::DeserializeOwned;
@@ -182,12 +183,24 @@ impl Record for RefusedLocally {
     const TAG: u8 = b'o';
 }
 
-/// A server's events that were dated too far ahead for its [`Progress`].
+/// The last `#identity` and `#account` events of a server that were passed on.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
+pub(crate) struct Changes {
+    /// Each has a digest of its account and content.
+    pub passed: VecDeque<(Stamp, u64)>,
+    /// The highest number among those that have had to make room.
+    pub forgotten: u64,
+}
+
+impl Record for Changes {
+    const TAG: u8 = b'h';
+}
+
+/// An older form of [`Changes`], with only the events that were dated too far ahead. It is only read.
+#[derive(Clone, Debug, Serialize, Deserialize)]
 pub(crate) struct Postdated {
-    /// The last one of any kind.
     pub last: Stamp,
-    /// The last `#identity` and `#account` events that were passed on, each with a hash of its DID.
+    /// Each has a digest of its account alone.
     pub changes: VecDeque<(Stamp, u64)>,
 }
 
@@ -225,11 +238,21 @@ pub(crate) enum Contact {
     Missed,
     /// The stream's first events had expired.
     Late {
-        /// Revisions before this time, in microseconds since 1970, belong to the server's past.
+        /// When that was noticed, in microseconds since 1970.
         microseconds: u64,
-        /// Whether that time was compared with a commit, and so with the server's own clock.
+        /// Whether 0.1.2 has moved that time back to the server's first commit.
         is_calibrated: bool,
     },
+    /// The stream's first events had expired, and each account of the server has a [`Baseline`].
+    Listed,
+}
+
+/// An account's revision when its server was listed after the first contact. The key is [`Throttled::key`].
+#[derive(Clone, Copy, Debug, Serialize, Deserialize)]
+pub(crate) struct Baseline(pub Tid);
+
+impl Record for Baseline {
+    const TAG: u8 = b'e';
 }
 
 impl Record for Contact {
@@ -301,6 +324,25 @@ impl Record for GapsAtLookup {
     const TAG: u8 = b'l';
 }
 
+/// Whether a server is followed only at its own request. A server that the operator has named first has no row.
+#[derive(Clone, Copy, Debug, Serialize, Deserialize)]
+pub(crate) struct IsPublic(pub bool);
+
+impl Record for IsPublic {
+    const TAG: u8 = b'b';
+}
+
+/// [`Server`] as 0.1.1 and 0.1.2 stored it. It is only read, and counts until the server has a newer row.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub(crate) struct OldServer {
+    pub progress: OldProgress,
+    pub accounts: u64,
+}
+
+impl Record for OldServer {
+    const TAG: u8 = b's';
+}
+
 /// How far a server has been read.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Server {
@@ -309,7 +351,7 @@ pub struct Server {
 }
 
 impl Record for Server {
-    const TAG: u8 = b's';
+    const TAG: u8 = b'S';
 }
 
 #[cfg(test)]
@@ -342,5 +384,13 @@ mod tests {
             "la https://b.test [8]",
         ];
         assert_eq!(stored, released);
+    }
+
+    #[test]
+    fn a_server_of_0_1_2_has_no_anchor_and_inherits_its_numbers() {
+        // Number 7 dated 1, no rollback, no held account, and 3 accounts.
+        let OldServer { progress, accounts } = OldServer::decode(&[7, 2, 7, 0, 0, 0, 0, 0, 3]).unwrap();
+        let expected = Progress { seq: 7, latest: Stamp { time: 1, seq: 7 }, inherited: 7, ..Progress::default() };
+        assert_eq!((Progress::from(progress), accounts), (expected, 3));
     }
 }

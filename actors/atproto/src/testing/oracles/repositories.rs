@@ -3,6 +3,7 @@
 //! - In the end, the archive has exactly the records of each active account, and shows none of any other account.
 //!   An account from before the run counts once the relay has passed on a commit of it, or it has written and has never moved.
 //!   So does one whose commits had all left its server's window before the relay's first contact.
+//!   The protocol has relays refuse a revision that is over five minutes ahead, so such an account counts only if it is inactive.
 //! - By then, some record was written. Otherwise the comparison would pass for a system that does nothing.
 //! - **V4** The archive takes no tree that no server had.
 //! - **V5** When the archive stops warning of an account, it shows no record that was deleted by the last commit that it knows of.
@@ -10,18 +11,22 @@
 //! It follows the messages that the archive takes. The oracle `archives` checks that readers get what follows from them.
 
 use crate::fact::id;
+use crate::identity::syntax::Tid;
+use crate::stream::FUTURE_MICROSECONDS;
 use crate::testing::server::address;
 use crate::wire::Cid;
 use crate::wire::frame::CommitEvent;
 use component::Oracle;
 use component::oracle::{Promises, Violation};
-use contract::Observed;
+use contract::{Observed, Time};
 use std::collections::BTreeMap;
 
 component::facts! {
     /// Each of the `records` is `path:contents`, with 0 for a deletion.
     pub(crate) enum Fact {
         Requested {} = "comparison.requested",
+        /// The true date, because the scenarios leave the clock of that workload alone.
+        Date { microseconds: u64 } = "comparison.date",
         Wrote { did: String, rev: String, before: u64, tree: u64, records: Vec<String> } = "server.wrote",
         Status { did: String, moves: u32, is_active: bool } = "server.status",
         /// The events of an account up to this revision expired before the run.
@@ -53,6 +58,8 @@ pub(super) type Records = BTreeMap<String, String>;
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Repositories {
     is_requested: bool,
+    /// A moment of the run, and its date in microseconds since 1970.
+    date: Option<(Time, u64)>,
     trees: BTreeMap<u64, Records>,
     hosted: BTreeMap<String, Hosted>,
     /// The account and revision of each commit, by its server and number.
@@ -66,6 +73,8 @@ pub(crate) struct Repositories {
 #[derive(Clone, Debug, Default)]
 struct Hosted {
     rev: String,
+    /// When that revision was written.
+    written: Time,
     tree: u64,
     moves: u32,
     is_active: bool,
@@ -101,6 +110,17 @@ pub(super) fn apply(records: &mut Records, changes: &[String]) {
 }
 
 impl Repositories {
+    /// Whether a server's clock has given an account a revision that no relay may accept yet.
+    fn is_postdated(&self, account: &Hosted) -> bool {
+        let (Some((at, date)), Ok(rev)) = (self.date, Tid::parse(&account.rev)) else { return false };
+        rev.microseconds() > date + account.written.since(at).as_micros() as u64 + FUTURE_MICROSECONDS
+    }
+
+    /// The accounts that the archive must have as their servers do.
+    fn due(&self) -> impl Iterator<Item = (&String, &Hosted)> + Clone {
+        self.hosted.iter().filter(|(_, hosted)| hosted.is_due() && !(hosted.is_active && self.is_postdated(hosted)))
+    }
+
     fn join(&mut self, joined: &str) {
         let Some((&server, &last)) = self.expired.iter().find(|(server, _)| address(**server) == joined) else {
             return;
@@ -154,9 +174,10 @@ impl Oracle for Repositories {
     const ABOUT: &'static str = "in the end, the archive has exactly the records that the servers have";
     const INVARIANTS: &'static [&'static str] = &["V4", "V5", Violation::MARKS];
 
-    fn see(&mut self, fact: Fact, _: &Observed) -> Result<(), Violation> {
+    fn see(&mut self, fact: Fact, seen: &Observed) -> Result<(), Violation> {
         match fact {
             Fact::Requested {} => self.is_requested = true,
+            Fact::Date { microseconds } => _ = self.date.get_or_insert((seen.at, microseconds)),
             Fact::Wrote { did, rev, before, tree, records } => {
                 let mut all = self.trees.get(&before).cloned().unwrap_or_default();
                 apply(&mut all, &records);
@@ -165,6 +186,7 @@ impl Oracle for Repositories {
                 account.trees.insert(rev.clone(), tree);
                 if rev > account.rev {
                     account.rev = rev;
+                    account.written = seen.at;
                     account.tree = tree;
                 }
             }
@@ -202,7 +224,7 @@ impl Oracle for Repositories {
             return None;
         }
         let none = Records::new();
-        for (did, hosted) in self.hosted.iter().filter(|(_, hosted)| hosted.is_due()) {
+        for (did, hosted) in self.due() {
             let expected = self.trees.get(&hosted.tree).filter(|_| hosted.is_active).unwrap_or(&none);
             let archived = self.archived.get(did).and_then(|history| history.values().next_back());
             let shown = archived.filter(|account| !account.is_off).map_or(&none, |account| &account.records);
@@ -218,7 +240,7 @@ impl Oracle for Repositories {
     fn promises(&self) -> Option<Promises> {
         // Empty repositories match any archive, so a run without records is inconclusive.
         let is_tested = self.is_requested && !self.trees.values().all(Records::is_empty);
-        let due = self.hosted.iter().filter(|(_, hosted)| hosted.is_due());
+        let due = self.due();
         let compared = due.clone().filter(|(did, _)| is_tested && self.archived.contains_key(*did)).count();
         let promises = Promises::new(due.count(), "hosted", compared, "compared with the archive");
         Some(if self.is_requested { promises.expecting_some() } else { promises })

@@ -32,6 +32,7 @@ impl Service for Comparison {
 
     fn boot(config: &Arc<Config>, ctx: &mut Ctx<'_, Self>) -> Result<Self, Halt> {
         ctx.emit(Fact::Requested {});
+        ctx.emit(Fact::Date { microseconds: u64::try_from(ctx.wall().0 / 1_000).unwrap_or(0) });
         let mut comparison = Comparison { config: Arc::clone(config), left: config.attempts };
         comparison.wake((), ctx)?;
         Ok(comparison)

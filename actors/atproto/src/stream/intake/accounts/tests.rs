@@ -198,19 +198,19 @@ fn accounts_that_are_only_read_do_not_fill_the_memory() {
 }
 
 #[test]
-fn the_newest_postdated_events_survive_a_checkpoint_and_no_others() {
+fn the_newest_changes_survive_a_checkpoint_and_no_others() {
     let host = &mut FakeHost::default();
     run(host, |intake, ctx| {
         for seq in 1..=1_030 {
-            intake.replay_date(seq, &(SERVER.to_owned(), seq), DID, 5);
+            intake.replay_change(seq, &(SERVER.to_owned(), seq), DID, &What::Identity, 5);
         }
         intake.checkpoint(1_030, ctx)?;
-        intake.replay_date(1_031, &(SERVER.to_owned(), 1_031), DID, 5);
+        intake.replay_change(1_031, &(SERVER.to_owned(), 1_031), DID, &What::Identity, 5);
         Ok(())
     });
     run(host, |intake, _| {
-        intake.replay_date(1_030, &(SERVER.to_owned(), 1_030), DID, 5);
-        let remembered = intake.sources[0].postdated.changes.iter().map(|(stamp, _)| stamp.seq);
+        intake.replay_change(1_030, &(SERVER.to_owned(), 1_030), DID, &What::Identity, 5);
+        let remembered = intake.sources[0].changes.passed.iter().map(|(stamp, _)| stamp.seq);
         assert!(remembered.eq(7..=1_030));
         Ok(())
     });

@@ -1,6 +1,7 @@
 //! Compares one account with its server: `getRepoStatus`, and if that differs, a fresh lookup and [the latest commit](super::commit).
 
 use super::commit::CommitFetch;
+use super::pass::list_url;
 use super::{Finding, PAUSE, Task};
 use crate::identity::syntax::Tid;
 use crate::message::{Resolve, Subscribe};
@@ -8,6 +9,7 @@ use crate::repair::{Download, Export, FetchError, url};
 use crate::stream::intake::event::STATUS_CHARS;
 use crate::stream::intake::rules::is_same_server;
 use crate::stream::intake::{Arrival, Head, Intake, New, Owner, What};
+use crate::stream::is_in_future;
 use crate::stream::status::DESYNCHRONIZED;
 use crate::wire::Frame;
 use crate::wire::car::write_car;
@@ -17,7 +19,7 @@ use contract::{Duration, Time, mark};
 use serde::Deserialize;
 
 /// The longest reply in JSON.
-const JSON_BYTES: usize = 1 << 20;
+pub(super) const JSON_BYTES: usize = 1 << 20;
 /// A check goes on after a rate limit of up to this length. After a longer one it starts again, with a fresh key and status.
 const RESUMED_WITHIN: Duration = Duration::from_secs(60);
 /// Failed checks of an account after which its commit may be taken from `getRepo`.
@@ -92,6 +94,8 @@ pub(super) enum Outcome {
     Next(Step),
     Found(Vec<Arrival>),
     Later,
+    /// The account's revision lies too far ahead of our clock.
+    Postdated(Tid),
     Done,
 }
 
@@ -99,8 +103,7 @@ impl Intake {
     pub(super) fn start_check<S: Owner>(&mut self, server: usize, task: Task, ctx: &mut Ctx<'_, S>) {
         let address = &self.sources[server].address;
         let url = match &task {
-            Task::List { cursor, .. } if cursor.is_empty() => url(address, "listRepos", "limit", "500"),
-            Task::List { cursor, .. } => url(address, "listRepos", "cursor", cursor),
+            Task::List { cursor, .. } => list_url(address, cursor),
             Task::Account(did) => url(address, "getRepoStatus", "did", did),
         };
         let step = Step::Json(Download::start(self.gateway(server), url, JSON_BYTES, ctx));
@@ -109,7 +112,9 @@ impl Intake {
 
     pub(in crate::stream::intake) fn take_chunk<S: Owner>(&mut self, reply: Reply<Subscribe>, ctx: &mut Ctx<'_, S>) {
         let is_its = |check: &mut Check| check.has_sent(&reply.question);
-        let Some(Check { server, task, mut step }) = self.resync.checks.extract_if(.., is_its).next() else { return };
+        let Some(Check { server, task, mut step }) = self.resync.checks.extract_if(.., is_its).next() else {
+            return self.take_census_chunk(reply, ctx);
+        };
         let backlog = self.resync.backlog(server);
         // A page that was requested before the latest gap says nothing about that gap.
         let is_outdated = matches!(task, Task::List { pass, .. } if pass != backlog.pass);
@@ -209,6 +214,9 @@ impl Intake {
         if self.is_in_step(server, did, &status) {
             return Ok(Outcome::Done);
         }
+        if let Some(rev) = status.rev.filter(|rev| status.reason.is_none() && is_in_future(*rev, ctx.wall())) {
+            return Ok(Outcome::Postdated(rev));
+        }
         // No signature covers a status. Only a lookup after it shows that this server could state it.
         let id = ctx.request(self.config.directory, Resolve { did: did.to_owned() }, once(self.config.patience));
         self.resync.lookups.insert(id);
@@ -289,14 +297,26 @@ impl Intake {
         ctx: &mut Ctx<'_, S>,
     ) {
         let source = &self.sources[server];
+        let tasks_max = self.resync.tasks_max;
         let backlog = self.resync.backlog(server);
         let did = if let Task::Account(did) = &task { did.clone() } else { String::new() };
         match outcome {
             Ok(Outcome::Next(step)) => self.resync.checks.push(Check { server, task, step }),
             Ok(Outcome::Later) => backlog.schedule.fail(task, ctx.now()),
+            Ok(Outcome::Postdated(rev)) => {
+                ctx.mark(mark!("relay.postdated", server = source.address.clone(), did = did, rev = rev.to_string()));
+                // Such an account may wait for years, and must not take the room that other repairs need.
+                if backlog.has_room(tasks_max / 2) {
+                    backlog.schedule.fail(task, ctx.now());
+                } else {
+                    backlog.postdated = Some(backlog.postdated.map_or(rev, |earlier| earlier.min(rev)));
+                    backlog.schedule.finish(&task);
+                }
+            }
             Ok(Outcome::Done) => backlog.schedule.finish(&task),
             Ok(Outcome::Found(events)) => {
-                let finding = Finding { events, idle_replies: source.idle_replies, microseconds: ctx.wall().0 / 1_000 };
+                let microseconds = ctx.wall().0 / 1_000;
+                let finding = Finding { events, idle_replies: source.idle_replies, microseconds, at: ctx.now() };
                 backlog.findings.insert(did, finding);
             }
             Err(error) => {

@@ -4,18 +4,21 @@
 //! in a server's stream starts a [pass] over that server's accounts. Each marked account is then [compared](check) with what its
 //! server has now. Every server has a queue of its own, which pauses after a failure and for the server's rate limits.
 
+mod census;
 mod check;
 mod commit;
 mod pass;
 mod readmission;
 
 use super::{Arrival, Intake, Owner, What};
+use crate::identity::syntax::Tid;
 use crate::planted::Defect;
 use crate::repair::Schedule;
 use crate::stream::FUTURE_MICROSECONDS;
 use crate::stream::status::DESYNCHRONIZED;
 use crate::stream::store::Row;
-use crate::stream::store::records::{Contact, Marked, Record};
+use crate::stream::store::records::{Contact, IsPublic, Marked, Record};
+use census::Census;
 use check::Check;
 use component::{Ctx, Service};
 use contract::{Duration, Halt, Time, limit, mark};
@@ -51,6 +54,10 @@ pub(super) struct Resync {
     scanned: String,
     /// Servers whose [`Contact`] is not durable yet.
     new_contacts: BTreeSet<usize>,
+    /// By server.
+    censuses: BTreeMap<usize, Census>,
+    /// Other rows for the next write.
+    pub(super) rows: Vec<Row>,
     pub(super) readmissions: readmission::Readmissions,
 }
 
@@ -70,6 +77,8 @@ struct Backlog {
     paused_until: Time,
     /// Pages of `listRepos` since the pass began.
     pages: u32,
+    /// The earliest revision that lay in the future and has no task. Another pass begins when its time has come.
+    postdated: Option<Tid>,
     stored: Marked,
 }
 
@@ -89,6 +98,7 @@ struct Finding {
     events: Vec<Arrival>,
     idle_replies: u64,
     microseconds: i64,
+    at: Time,
 }
 
 impl Backlog {
@@ -97,7 +107,7 @@ impl Backlog {
     }
 
     fn marked(&self, bytes_max: usize) -> Marked {
-        if self.has_gap || self.scan_from.is_some() {
+        if self.has_gap || self.scan_from.is_some() || self.postdated.is_some() {
             return Marked::All;
         }
         let mut dids = Vec::new();
@@ -125,13 +135,23 @@ impl Resync {
         self.backlog(server).has_room(tasks_max)
     }
 
-    pub(super) fn store_contact(&mut self, server: usize) {
+    pub(super) fn store_contact(&mut self, server: usize, contact: Option<Contact>) {
         if self.is_enabled {
             self.new_contacts.insert(server);
+            self.plan_census(server, contact);
+        }
+    }
+
+    fn plan_census(&mut self, server: usize, contact: Option<Contact>) {
+        if matches!(contact, Some(Contact::Late { .. })) {
+            self.censuses.insert(server, Census::default());
         }
     }
 
     pub(super) fn mark_server(&mut self, server: usize) {
+        if let Some(census) = self.censuses.get_mut(&server) {
+            census.begin_again();
+        }
         if self.is_enabled {
             self.backlog(server).has_gap = true;
         }
@@ -166,6 +186,7 @@ impl Intake {
         self.resync.tasks_max = limit!(ctx, TASKS_MAX, 8);
         self.resync.stored_bytes_max = limit!(ctx, STORED_BYTES, 16);
         let contacts = Contact::page("", usize::MAX, store, &mut ctx.disk())?;
+        let public = IsPublic::page("", usize::MAX, store, &mut ctx.disk())?;
         for (address, row) in store.with_prefix(&Marked::key(""), &mut ctx.disk())? {
             let server = self.number(&String::from_utf8_lossy(&address)) as usize;
             let stored = Marked::decode(&row)?;
@@ -183,13 +204,19 @@ impl Intake {
         for (address, contact) in contacts {
             let server = self.number(&address) as usize;
             self.sources[server].contact = Some(contact);
+            self.resync.plan_census(server, Some(contact));
+        }
+        for (address, IsPublic(is_public)) in public {
+            let server = self.number(&address) as usize;
+            self.sources[server].is_public = is_public;
         }
         Ok(())
     }
 
     /// The contacts and marks that have changed. They must be durable before a cursor passes their cause.
     pub(super) fn marked_rows(&mut self) -> Vec<Row> {
-        let mut rows = Vec::new();
+        // A contact follows the baselines that it vouches for.
+        let mut rows = std::mem::take(&mut self.resync.rows);
         for server in std::mem::take(&mut self.resync.new_contacts) {
             let source = &self.sources[server];
             rows.extend(source.contact.map(|contact| contact.row(&source.address)));
@@ -210,6 +237,7 @@ impl Intake {
 
     /// Takes the next steps, and returns events to pass on. They must be durable before the next call, which clears their marks.
     pub(crate) fn resync<S: Owner>(&mut self, ctx: &mut Ctx<'_, S>) -> Result<Vec<Arrival>, Halt> {
+        self.advance_censuses(ctx);
         self.begin_passes(ctx);
         self.scan(ctx)?;
         self.start_checks(ctx);
@@ -223,9 +251,10 @@ impl Intake {
                     self.resync.changed.insert(*server);
                     continue;
                 }
-                // A busy stream is never idle, but its dates pass the time of the finding.
+                // A busy stream is never idle, but its dates pass the time of the finding. A wrong clock must not hasten that.
                 let is_read = source.idle_replies >= finding.idle_replies + IDLE_REPLIES
-                    || source.latest.time > finding.microseconds.saturating_add_unsigned(FUTURE_MICROSECONDS);
+                    || source.latest.time > finding.microseconds.saturating_add_unsigned(FUTURE_MICROSECONDS)
+                        && ctx.now().since(finding.at) > Duration::from_micros(FUTURE_MICROSECONDS);
                 if is_read && !source.has_waiting(&did) && accounts.insert(did.clone()) {
                     arrivals.append(&mut finding.events);
                 }

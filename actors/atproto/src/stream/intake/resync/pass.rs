@@ -6,8 +6,9 @@
 use super::check::{Outcome, Status, StatusReply, parse};
 use super::{Task, next_start};
 use crate::identity::syntax::{Did, Tid};
-use crate::repair::FetchError;
+use crate::repair::{FetchError, url};
 use crate::stream::intake::{Intake, Owner};
+use crate::stream::is_in_future;
 use crate::stream::store::records::{ListedIn, Record};
 use component::Ctx;
 use contract::{Duration, Halt, mark};
@@ -19,30 +20,48 @@ const SCAN_PAGE: usize = 5_000;
 /// The longest cursor of `listRepos`.
 const CURSOR_BYTES: usize = 500;
 /// The pause between two pages of `listRepos`.
-const PAGE_PAUSE: Duration = Duration::from_secs(1);
+pub(super) const PAGE_PAUSE: Duration = Duration::from_secs(1);
 /// Pages of `listRepos` that are read after a gap: about ten million accounts.
 const PAGES_MAX: u32 = 20_000;
 /// The longest page that the protocol allows. Further accounts are checked one by one, so that the stream does not wait for them.
-const COMPARED_MAX: usize = 1_000;
+pub(super) const COMPARED_MAX: usize = 1_000;
 
 #[derive(Deserialize)]
-struct ListReply {
-    repos: Vec<Listed>,
+pub(super) struct ListReply {
+    pub(super) repos: Vec<Listed>,
     cursor: Option<String>,
 }
 
+impl ListReply {
+    /// Where the list continues after this page, which was requested at `cursor` and is the last of `pages`.
+    pub(super) fn next_cursor(&self, cursor: &str, pages: u32) -> Option<String> {
+        let has_more = !self.repos.is_empty() && pages < PAGES_MAX;
+        self.cursor.clone().filter(|next| has_more && (1..=CURSOR_BYTES).contains(&next.len()) && next != cursor)
+    }
+}
+
+/// The URL of a page of `listRepos`. The first one has an empty cursor.
+pub(super) fn list_url(server: &str, cursor: &str) -> String {
+    if cursor.is_empty() {
+        url(server, "listRepos", "limit", "500")
+    } else {
+        url(server, "listRepos", "cursor", cursor)
+    }
+}
+
 #[derive(Deserialize)]
-struct Listed {
-    did: String,
+pub(super) struct Listed {
+    pub(super) did: String,
     active: Option<bool>,
     status: Option<String>,
-    rev: Option<String>,
+    pub(super) rev: Option<String>,
 }
 
 impl Intake {
     /// Begins a pass for each server that has had a gap since its last pass began.
     pub(super) fn begin_passes<S: Owner>(&mut self, ctx: &mut Ctx<'_, S>) {
         for (server, backlog) in &mut self.resync.backlogs {
+            backlog.has_gap |= backlog.postdated.take_if(|rev| !is_in_future(*rev, ctx.wall())).is_some();
             if backlog.has_room(self.resync.tasks_max)
                 && backlog.scan_from.is_none()
                 && std::mem::take(&mut backlog.has_gap)
@@ -82,9 +101,7 @@ impl Intake {
         let backlog = self.resync.backlog(server);
         let pass = backlog.pass;
         backlog.pages += 1;
-        let has_more = !page.repos.is_empty() && backlog.pages < PAGES_MAX;
-        let is_next = |next: &String| has_more && (1..=CURSOR_BYTES).contains(&next.len()) && next != cursor;
-        match page.cursor.filter(is_next) {
+        match page.next_cursor(cursor, backlog.pages) {
             Some(cursor) => backlog.schedule.add(Task::List { pass, cursor }, ctx.now() + PAGE_PAUSE),
             None => backlog.is_listing = false,
         }
@@ -97,16 +114,17 @@ impl Intake {
                 // The names of a large server would not fit into memory. The row need not be durable: a restart begins a new pass.
                 store.put(ListedIn(pass).row(&listed.did));
             }
-            if !is_compared || self.needs_check(server, &listed) {
+            if !is_compared || self.needs_check(server, &listed, ctx) {
                 self.resync.backlog(server).schedule.add(Task::Account(listed.did), ctx.now());
             }
         }
         Ok(Outcome::Done)
     }
 
-    fn needs_check(&self, server: usize, Listed { did, active, status, rev }: &Listed) -> bool {
-        let is_dormant =
-            rev.as_ref().and_then(|rev| Tid::parse(rev).ok()).is_some_and(|rev| self.is_dormant(server, did, rev));
+    fn needs_check<S: Owner>(&mut self, server: usize, listed: &Listed, ctx: &mut Ctx<'_, S>) -> bool {
+        let Listed { did, active, status, rev } = listed;
+        let parsed = rev.as_ref().and_then(|rev| Tid::parse(rev).ok());
+        let is_dormant = parsed.is_some_and(|rev| self.is_dormant(server, did, rev, ctx));
         let reply = active.map(|active| StatusReply { active, status: status.clone(), rev: rev.clone() });
         let is_in_step = reply.is_some_and(|reply| self.is_in_step(server, did, &Status::new(reply, String::new())));
         !(is_dormant || is_in_step) || self.sources[server].has_waiting(did)

@@ -5,7 +5,7 @@
 use super::{Task, next_start};
 use crate::stream::intake::omissions::number;
 use crate::stream::intake::{Arrival, Intake, Owner, What};
-use crate::stream::store::records::{OnceThrottled, Record, Throttled};
+use crate::stream::store::records::{IsPublic, OnceThrottled, Record, Throttled};
 use component::Ctx;
 use contract::{Halt, limit, mark};
 use std::collections::{BTreeMap, BTreeSet};
@@ -36,6 +36,20 @@ impl Intake {
         self.resync.readmissions.requested.extend(0..self.sources.len());
     }
 
+    /// Whether a server is followed only at its own request.
+    pub(crate) fn is_public(&self, server: u32) -> bool {
+        self.sources[server as usize].is_public
+    }
+
+    /// Records who wants a server followed. The next [`Self::before_write`] makes that durable.
+    pub(crate) fn set_public(&mut self, address: &str, is_public: bool) {
+        let server = self.find(address).unwrap_or_else(|| self.number(address)) as usize;
+        let source = &mut self.sources[server];
+        source.is_public = is_public;
+        self.resync.rows.push(IsPublic(is_public).row(&source.address));
+        self.resync.readmissions.request(server);
+    }
+
     /// Returns whether this event gives a place to a throttled account, which the search would then take for repaired.
     pub(crate) fn readmit<S: Owner>(&mut self, arrival: &Arrival, ctx: &mut Ctx<'_, S>) -> bool {
         let Arrival { server: (server, _), did, what, .. } = arrival;
@@ -52,14 +66,21 @@ impl Intake {
         true
     }
 
-    /// Marks the next throttled accounts for which there is room under `accounts_max`. All omissions must be written.
-    pub(crate) fn mark_left_out<S: Owner>(&mut self, accounts_max: u64, ctx: &mut Ctx<'_, S>) -> Result<(), Halt> {
+    /// Marks the next throttled accounts for which there is room. All omissions must be written.
+    ///
+    /// `accounts_max` gives a server's limit by whether it [is public](Self::is_public).
+    pub(crate) fn mark_left_out<S: Owner>(
+        &mut self,
+        accounts_max: impl Fn(bool) -> u64,
+        ctx: &mut Ctx<'_, S>,
+    ) -> Result<(), Halt> {
         let Readmissions { requested, cursors, .. } = &mut self.resync.readmissions;
         let new: Vec<usize> = requested.extract_if(.., |server| !cursors.contains_key(server)).collect();
         cursors.extend(new.into_iter().map(|server| (server, String::new())));
 
         let Readmissions { cursors, scanned, .. } = &self.resync.readmissions;
-        let rooms = cursors.keys().map(|server| (*server, self.room(*server, accounts_max)));
+        let rooms =
+            cursors.keys().map(|server| (*server, self.room(*server, accounts_max(self.sources[*server].is_public))));
         let mut rooms: BTreeMap<usize, usize> = rooms.filter(|(_, room)| *room > 0).collect();
         let Some(from) = next_start(rooms.keys().map(|server| &cursors[server]), scanned) else { return Ok(()) };
         let Some(store) = &self.accounts.store else { return Ok(()) };

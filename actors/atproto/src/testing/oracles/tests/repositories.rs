@@ -1,5 +1,6 @@
 //! Histories of servers and an archive.
 
+use crate::identity::syntax::Tid;
 use crate::testing::oracles::repositories::Repositories;
 use component::oracle;
 use component::trial::check;
@@ -40,6 +41,25 @@ fn the_archive_must_come_to_equal_the_repositories() {
         pending the archive still shows a/2
         archive archive.took seq=4 did=anna kind=commit records=[] tree=9      <- V4",
     );
+}
+
+#[test]
+fn only_a_revision_that_relays_must_refuse_may_be_missing() {
+    for (minutes, is_active, pending) in
+        [(4, true, "the archive lacks a/2"), (6, true, "nothing"), (6, false, "the archive still shows a/1")]
+    {
+        let [first, rev] = [1_000_000, minutes * 60_000_000].map(|microseconds| Tid::new(microseconds, 0).unwrap());
+        let history = format!(
+            "client comparison.requested
+            client comparison.date microseconds=0
+            pds server.wrote did=anna rev={first} before=0 tree=1 records=[a/1:5]
+            archive archive.took seq=1 did=anna kind=commit records=[a/1:5] tree=1
+            pds server.wrote did=anna rev={rev} before=1 tree=2 records=[a/2:6]
+            pds server.status did=anna moves=0 is_active={is_active}
+            pending {pending}"
+        );
+        check(oracle::<Repositories>(), &history);
+    }
 }
 
 #[test]
