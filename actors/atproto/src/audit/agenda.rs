@@ -27,8 +27,24 @@ pub(super) struct Overdue {
     /// Whether the relay has said that it has not got this far.
     pub is_late: bool,
     pub is_unread: bool,
+    pub overtaking: Overtaking,
+    /// Whether our own relay has shown that its progress is not from before the server went back.
+    pub is_progress_current: bool,
     /// How often the event's last step went unanswered: the lookup of a `did:web`, or the question about its refusal.
     pub unanswered: u32,
+}
+
+/// Whether another relay has processed an event beyond the progress that it reports.
+///
+/// The reference relay reports the event that it has finished last, which need not be the highest.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub(super) enum Overtaking {
+    #[default]
+    Unexamined,
+    /// An inquiry looks for a cause to leave the event out. It cannot end in an accusation.
+    Examining,
+    /// There is no such cause, so the event stays late.
+    Examined,
 }
 
 /// The questions about one server.

@@ -1,9 +1,12 @@
 //! Finds out why events that the relay has processed are missing.
 //!
-//! An inquiry has up to four steps, and each may end it: ask the relay for its reason, read its stream up to that reply, look up
-//! the account's history, and ask the relay whether it refused the event. After a timeout, it starts again with a poll.
+//! An inquiry has up to five steps, and each may end it: ask the relay for its reason, read its stream up to that reply, look up
+//! the account's history, ask our own relay whether it refused the event, and ask the mesh whether the server has gone back.
+//! After a timeout, it starts again with a poll.
 
-use super::events::{Event, Kind, Name, WasRefused};
+use super::agenda::Overtaking;
+use super::doubts::Cause;
+use super::events::{Event, HasCaughtUp, Kind, Name, Reused, WasRefused};
 use super::recent::Unmatched;
 use super::report::Verdict;
 use super::state::{Change, Evidence, Open, State};
@@ -19,6 +22,9 @@ use std::collections::BTreeSet;
 
 /// The number of inquiries at a time.
 const INQUIRIES_MAX: usize = 64;
+/// A revision that is this far ahead of our clock may be over five minutes ahead of another relay's. The gateway reports a relay
+/// whose clock is behind by more than half of the difference.
+const AHEAD_MICROSECONDS: u64 = 180_000_000;
 /// An inquiry looks for events that can share it among this many ready ones.
 const SHARED_MAX: usize = 1_000;
 /// The audit gives up after this many timeouts of a `did:web`'s site, which may be gone, or of the question about a refusal.
@@ -77,9 +83,12 @@ impl Audit {
             Ok(reason) => reason,
             Err(NotUnderstood) => return self.repeat(inquiry, ctx),
         };
+        self.note_reason(&inquiry);
         for id in std::mem::take(&mut inquiry.ids) {
-            // The relay may hold this account back, or have restarted since the poll.
-            if self.state.open.get(&id).is_some_and(|open| open.event.seq > standing.server_seq) {
+            if self.is_examining(id) {
+                inquiry.ids.push(id);
+            } else if self.state.open.get(&id).is_some_and(|open| open.event.seq > standing.server_seq) {
+                // The relay may hold this account back, or have restarted since the poll.
                 self.note_late(id, &standing, ctx);
             } else if let Some(event) = self.agenda.overdue.get_mut(&id) {
                 event.is_unread = false;
@@ -91,11 +100,34 @@ impl Audit {
         }
     }
 
+    /// Remembers the status that another relay has named, because it may withhold further commits and then lift it silently.
+    fn note_reason(&mut self, inquiry: &Inquiry) {
+        let reason =
+            inquiry.reason.as_deref().filter(|it| inquiry.is_by_account && !inquiry.is_in_gap && *it != UNKNOWN);
+        if let (Some(reason), Some(open)) = (reason, inquiry.ids.iter().find_map(|id| self.state.open.get(id))) {
+            self.doubt(&open.event.did.clone(), Cause::of(reason));
+        }
+    }
+
+    fn is_examining(&self, id: u64) -> bool {
+        self.agenda.overdue.get(&id).is_some_and(|event| event.overtaking == Overtaking::Examining)
+    }
+
+    /// Nothing explains an event that the relay has not reported as processed, so it stays late.
+    fn leave_late(&mut self, id: u64, ctx: &mut Ctx<'_, Self>) {
+        if let Some(event) = self.agenda.overdue.get_mut(&id) {
+            event.overtaking = Overtaking::Examined;
+        }
+        self.postpone(id, ctx);
+    }
+
     /// Continues the inquiries for which the stream was read up to where the relay had processed their events.
     pub(super) fn confirm(&mut self, ctx: &mut Ctx<'_, Self>) {
         let cursor = self.state.cursors.relay;
         while let Some(first) = self.unconfirmed.first_entry().filter(|first| first.key().0 <= cursor) {
             let mut inquiry = first.remove();
+            // Commits from before the reply have closed what was noted then.
+            self.note_reason(&inquiry);
             let mut ids = std::mem::take(&mut inquiry.ids);
             ids.retain(|id| !self.explain(*id, &inquiry, ctx));
             let Some(did) = ids.first().map(|id| self.state.open[id].event.did.clone()) else { continue };
@@ -111,7 +143,9 @@ impl Audit {
     /// Settles an event if that needs no lookup, and returns whether the inquiry is done with it.
     fn explain(&mut self, id: u64, inquiry: &Inquiry, ctx: &mut Ctx<'_, Self>) -> bool {
         let Some(open @ Open { event, evidence, .. }) = self.state.open.get(&id) else { return true };
-        if *evidence == Evidence::None {
+        if self.is_examining(id) && (*evidence == Evidence::None || inquiry.reason.as_deref() == Some(UNKNOWN)) {
+            self.leave_late(id, ctx);
+        } else if *evidence == Evidence::None {
             self.give_up(id, "gap", ctx);
         } else if inquiry.is_in_gap {
             // Evidence has come in since the request, which may have named another account.
@@ -126,6 +160,8 @@ impl Audit {
             self.judge(id, verdict, ctx);
         } else if inquiry.is_by_account && was_reinstated(&self.state, open) {
             self.give_up(id, "reinstated", ctx);
+        } else if inquiry.is_by_account && is_ahead(open) {
+            self.give_up(id, "clock", ctx);
         } else {
             return false;
         }
@@ -163,33 +199,83 @@ impl Audit {
         let Some(operations) = reply else { return self.repeat(inquiry, ctx) };
         let account = Resolve { did };
         let homes: Vec<_> = operations.iter().map(|operation| account.home(operation)).collect();
-        let may_ask = !inquiry.is_by_account;
+        let mut suspects = Vec::new();
         for id in inquiry.ids {
             let Some(Open { event, .. }) = self.state.open.get(&id) else { continue };
-            // Our own relay's reason covers only commits. Its record of refusals covers the other events too.
-            let is_reason_complete = inquiry.is_by_account || event.commit().is_some();
+            // Our own relay's reason covers only commits, and a `did:web` shows no earlier key. Its record of refusals has both.
+            let is_reason_complete =
+                inquiry.is_by_account || event.commit().is_some() && event.did.starts_with("did:plc:");
             if is_reason_complete && had_to_accept(event, &homes, self.state.cursors.horizon == 0) {
-                self.judge(id, Verdict::Hidden, ctx);
-            } else if may_ask {
+                suspects.push(id);
+            } else if inquiry.is_by_account {
+                self.give_up(id, "identity", ctx);
+            } else {
                 let question = WasRefused { server: event.server.clone(), seq: event.seq };
                 let request = ctx.request(Directory::known(self.config.desk.process()), question, self.retry(ctx));
                 self.asked.insert(request, Question::Refusal(id));
-            } else {
-                self.give_up(id, "identity", ctx);
             }
         }
+        self.ask_about_reuse(Inquiry { ids: suspects, ..inquiry }, ctx);
     }
 
     pub(super) fn on_refusal(&mut self, request: u64, was_refused: Option<bool>, ctx: &mut Ctx<'_, Self>) {
         let Some(Question::Refusal(id)) = self.asked.remove(&request) else { return };
         match was_refused {
             Some(true) => self.give_up(id, "refused", ctx),
-            Some(false) => self.judge(id, Verdict::Hidden, ctx),
+            Some(false) => {
+                self.ask_about_reuse(
+                    Inquiry { ids: vec![id], is_in_gap: false, is_by_account: false, reason: None },
+                    ctx,
+                );
+            }
             None => {
                 self.note_unanswered(id, ctx);
                 self.postpone(id, ctx);
             }
         }
+    }
+
+    /// If a server has gone back, the relay may have passed these numbers when they belonged to other events.
+    fn ask_about_reuse(&mut self, inquiry: Inquiry, ctx: &mut Ctx<'_, Self>) {
+        let Some(Open { event, .. }) = inquiry.ids.first().and_then(|id| self.state.open.get(id)) else { return };
+        let question = Reused { server: event.server.clone() };
+        let request = ctx.request(Directory::known(self.config.mesh.process()), question, self.retry(ctx));
+        self.asked.insert(request, Question::Reuse(inquiry));
+    }
+
+    pub(super) fn on_reused(&mut self, request: u64, reply: Option<u64>, ctx: &mut Ctx<'_, Self>) {
+        let Some(Question::Reuse(inquiry)) = self.asked.remove(&request) else { return };
+        let Some(reused) = reply else { return self.repeat(inquiry, ctx) };
+        for id in inquiry.ids {
+            let (Some(open), Some(overdue)) = (self.state.open.get(&id), self.agenda.overdue.get(&id)) else {
+                continue;
+            };
+            let is_reused = open.event.seq <= reused && !overdue.is_progress_current;
+            if self.is_examining(id) {
+                self.leave_late(id, ctx);
+            } else if inquiry.is_by_account && was_reinstated(&self.state, open) {
+                // The mesh has reported a cause since the first step.
+                self.give_up(id, "reinstated", ctx);
+            } else if !is_reused {
+                self.judge(id, Verdict::Hidden, ctx);
+            } else if inquiry.is_by_account {
+                self.give_up(id, "rollback", ctx);
+            } else {
+                let age = self.stream.alive.saturating_sub(overdue.since);
+                let question = HasCaughtUp { server: open.event.server.clone(), seq: reused, age };
+                let request = ctx.request(Directory::known(self.config.desk.process()), question, self.retry(ctx));
+                self.asked.insert(request, Question::CaughtUp(id));
+            }
+        }
+    }
+
+    /// The relay may have caught up only after it gave its reason, so the inquiry starts again in any case.
+    pub(super) fn on_caught_up(&mut self, request: u64, reply: Option<bool>, ctx: &mut Ctx<'_, Self>) {
+        let Some(Question::CaughtUp(id)) = self.asked.remove(&request) else { return };
+        if let Some(event) = self.agenda.overdue.get_mut(&id) {
+            event.is_progress_current = reply == Some(true);
+        }
+        self.postpone(id, ctx);
     }
 
     /// Calls an event unverifiable, and states why, so that the oracle can check the excuse.
@@ -211,11 +297,16 @@ fn find_redated(state: &State, Open { event, seen_us, .. }: &Open) -> Option<u64
     state.recent.find_similar(name, |found| found.name.order >= earliest)
 }
 
-/// Whether another relay has itself declared the account active since this commit, as after a takedown that it has lifted.
+/// Whether another relay had a cause to leave this commit out, or has itself declared the account active since.
 fn was_reinstated(state: &State, Open { event, seen_us, .. }: &Open) -> bool {
     let Kind::Commit { rev, .. } = event.kind else { return false };
     let is_later = |found: Unmatched| found.at_us >= *seen_us || found.name.order >= rev.microseconds();
-    state.recent.find_similar(Name::account(&event.did, None, 0), is_later).is_some()
+    state.doubts.covers(event, *seen_us)
+        || state.recent.find_similar(Name::account(&event.did, None, 0), is_later).is_some()
+}
+
+fn is_ahead(Open { event, seen_us, .. }: &Open) -> bool {
+    matches!(event.kind, Kind::Commit { rev, .. } if rev.microseconds() > seen_us.saturating_add(AHEAD_MICROSECONDS))
 }
 
 /// The verdict that follows from the relay's reason; `None` if that does not explain why the event is missing.

@@ -22,6 +22,11 @@ impl RelayName {
         let name = batch.messages.first()?.strip_prefix(MAGIC)?;
         Some(RelayName(String::from_utf8_lossy(name).into_owned()))
     }
+
+    /// Whether somebody else runs the relay.
+    pub(super) fn is_foreign(&self) -> bool {
+        !self.0.is_empty()
+    }
 }
 
 impl fmt::Display for RelayName {

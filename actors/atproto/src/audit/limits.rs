@@ -9,6 +9,8 @@ use contract::{Actor, Context, limit};
 const UNMATCHED_MAX: usize = 100_000;
 /// The number of accounts whose [`Span`](super::recent::Span) is remembered.
 const SPANS_MAX: usize = 10_000;
+/// The number of accounts whose [`Doubt`](super::doubts::Doubt) is remembered.
+pub(super) const DOUBTS_MAX: usize = 100_000;
 /// The report lists this many hidden events, and as many other missing ones. Earlier ones are only counted.
 const KEPT: usize = 10_000;
 

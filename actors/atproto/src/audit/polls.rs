@@ -1,6 +1,6 @@
 //! Asks the relay how far it has got with each server. One reply serves as a base, and answers for all overdue events.
 
-use super::agenda::Overdue;
+use super::agenda::{Overdue, Overtaking};
 use super::events::Kind;
 use super::report::Verdict;
 use super::state::{Base, Change};
@@ -18,6 +18,8 @@ const POLLS_MAX: usize = 16;
 const HOSTS_PAGE: u32 = 1_000;
 /// A server is polled at most this often in a window, and only once while the relay makes no progress with it.
 const POLLS_PER_WINDOW: u32 = 5;
+/// The numbers beyond another relay's progress that it may have processed. The reference relay has 40 workers for a server.
+const OVERTAKING_MAX: u64 = 100;
 
 /// Bases.
 impl Audit {
@@ -141,6 +143,9 @@ impl Audit {
             self.agenda.poll_at(server, ctx.now() + pause);
         }
         for id in processed {
+            if let Some(event) = self.agenda.overdue.get_mut(&id) {
+                event.overtaking = Overtaking::Unexamined;
+            }
             self.agenda.make_ready(server, id);
         }
         for id in late {
@@ -156,6 +161,14 @@ impl Audit {
         if event.is_unread && matches!(open.event.kind, Kind::Identity { .. }) {
             // An unread event counts against the relay, which a mere hint must not.
             return self.judge(id, Verdict::Unverifiable, ctx);
+        }
+        let may_be_processed = self.asks_by_account
+            && standing.server_seq > 0
+            && open.event.seq <= standing.server_seq.saturating_add(OVERTAKING_MAX)
+            && self.stream.alive > event.since + BEHIND_WINDOWS / 2 * self.config.window;
+        if may_be_processed && !standing.is_slowed && event.overtaking != Overtaking::Examined {
+            event.overtaking = Overtaking::Examining;
+            return self.agenda.make_ready(&open.event.server, id);
         }
         if !std::mem::replace(&mut event.is_late, true)
             && let Some(commit) = open.event.commit()

@@ -3,9 +3,10 @@
 //! The *horizon* is the position up to which the relay's stream is unknown, because of a gap or because the audit has forgotten
 //! it. A missing event counts against the relay only if a [`Base`] or a [`Span`] shows that it cannot have passed before that.
 
+use super::doubts::{Cause, Doubt, Doubts};
 use super::events::{Event, FollowEvents, Name};
 use super::introduction::RelayName;
-use super::limits::Limits;
+use super::limits::{DOUBTS_MAX, Limits};
 use super::recent::{Recent, Span, Unmatched};
 use super::report::{Judged, Report, Verdict};
 use serde::{Deserialize, Serialize};
@@ -60,6 +61,11 @@ pub(super) enum Change {
     },
     /// The stream is that of this relay.
     Named(RelayName),
+    /// Another relay has or had a cause to leave out the commits with this subject.
+    Doubted {
+        account: u64,
+        cause: Cause,
+    },
 }
 
 /// When the audit was at `position`, the relay had processed no event of a server after `seq`.
@@ -122,6 +128,7 @@ pub(super) enum Row {
     Count(String, Verdict, u64),
     Finding(u64, Box<Judged>),
     Relay(RelayName),
+    Doubt(u64, Doubt),
 }
 
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -135,6 +142,7 @@ pub(super) struct State {
     by_name: BTreeSet<(Name, u64)>,
     by_server: BTreeMap<String, BTreeSet<u64>>,
     pub recent: Recent,
+    pub doubts: Doubts,
     pub report: Report,
 }
 
@@ -164,6 +172,7 @@ impl State {
             }
             Change::Judged { id, verdict, at_us } => return self.close(id, verdict, at_us),
             Change::Named(name) => self.relay = Some(name),
+            Change::Doubted { account, cause } => self.doubts.add(account, cause, self.cursors.position, DOUBTS_MAX),
         }
         None
     }
@@ -202,6 +211,7 @@ impl State {
         let position = self.cursors.position;
         if is_commit {
             self.extend_span(event.name);
+            self.doubts.close(event.name.subject, event.name.order, DOUBTS_MAX);
         }
         let Some(id) = self.find_open(event.name) else {
             self.cursors.horizon =
@@ -330,6 +340,7 @@ impl State {
             .chain(self.open.iter().map(|(id, open)| Row::Open(*id, open.clone().into())))
             .chain(self.recent.unmatched.iter().map(|(position, event)| Row::Unmatched(*position, *event)))
             .chain(self.recent.spans.iter().map(|(subject, span)| Row::Span(*subject, *span)))
+            .chain(self.doubts.by_account.iter().map(|(account, doubt)| Row::Doubt(*account, *doubt)))
             .chain(counts.map(|((server, verdict), count)| Row::Count(server.clone(), *verdict, *count)))
             .chain(self.report.missing.iter().map(|(number, judged)| Row::Finding(*number, judged.clone().into())))
     }
@@ -344,6 +355,7 @@ impl State {
             Row::Count(server, verdict, count) => _ = self.report.counts.insert((server, verdict), count),
             Row::Finding(number, judged) => self.report.keep(number, *judged, self.limits.kept),
             Row::Relay(name) => self.relay = Some(name),
+            Row::Doubt(account, doubt) => self.doubts.set(account, doubt, DOUBTS_MAX),
         }
     }
 }

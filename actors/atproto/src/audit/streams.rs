@@ -1,6 +1,7 @@
 //! Reads the mesh's sightings and the relay's stream.
 
-use super::events::{Event, FollowEvents, Followed, Name};
+use super::doubts::Cause;
+use super::events::{Event, FollowEvents, Followed, Kind, Name, microseconds};
 use super::introduction::{self, RelayName};
 use super::report::Verdict;
 use super::state::Change;
@@ -10,6 +11,7 @@ use crate::message::{Ask, Batch, Standing, Subscribe};
 use crate::planted::Defect;
 use crate::stream::parts::Joiner;
 use crate::wire::Frame;
+use crate::wire::frame::AccountEvent;
 use component::{Ctx, Reply, once};
 use contract::{Blob, Duration, Halt, Time, mark};
 
@@ -67,6 +69,7 @@ impl Audit {
                 continue;
             }
             let server = event.server.clone();
+            self.doubt_after_sighting(&event, ctx);
             self.apply(Change::Sighted { event: Box::new(event), at_us: wall_us(ctx) });
             let id = self.state.cursors.sightings;
             if self.state.open.contains_key(&id) {
@@ -83,6 +86,20 @@ impl Audit {
                 self.judge(id, Verdict::Unverifiable, ctx);
             }
         }
+    }
+
+    fn doubt_after_sighting(&mut self, event: &Event, ctx: &Ctx<'_, Self>) {
+        let is_open = || self.state.doubts.is_open(Name::of_commits(&event.did));
+        let cause = match &event.kind {
+            // Its server may remove its commits from the stream before the relay has read them.
+            Kind::Account { status: Some(status), .. } if status == "deleted" => Cause::Inactive,
+            // It has no history that would show a key or server that it has had in between.
+            Kind::Identity { time } if event.did.starts_with("did:web:") && !is_open() => {
+                Cause::Ended { at_us: wall_us(ctx), date_us: u64::try_from(*time).unwrap_or(0) }
+            }
+            _ => return,
+        };
+        self.doubt(&event.did, cause);
     }
 }
 
@@ -170,6 +187,10 @@ impl Audit {
                     name = planted::name_by_text(name);
                 }
                 self.check_start(seq.saturating_sub(1), ctx);
+                // This comes first, because a restart reads the event again unless the next change is durable.
+                if let Frame::Account(event) = &frame {
+                    self.doubt_after_status(event, ctx);
+                }
                 let is_commit = matches!(frame, Frame::Commit(_));
                 let horizon = self.state.cursors.horizon;
                 self.apply(Change::Relayed { seq, name, is_commit, at_us: wall_us(ctx) });
@@ -181,6 +202,22 @@ impl Audit {
             Err(_) => {}
         }
         false
+    }
+
+    fn doubt_after_status(&mut self, event: &AccountEvent<'_>, ctx: &Ctx<'_, Self>) {
+        if !event.active {
+            self.doubt(event.did, Cause::of(event.status.unwrap_or("deactivated")));
+        } else if self.state.doubts.is_open(Name::of_commits(event.did)) {
+            let date_us = u64::try_from(microseconds(event.time)).unwrap_or(0);
+            self.doubt(event.did, Cause::Ended { at_us: wall_us(ctx), date_us });
+        }
+    }
+
+    /// Our own relay records why it leaves a commit out, so the audit keeps that only for another one.
+    pub(super) fn doubt(&mut self, did: &str, cause: Cause) {
+        if self.state.relay.as_ref().is_none_or(RelayName::is_foreign) {
+            self.apply(Change::Doubted { account: Name::of_commits(did), cause });
+        }
     }
 
     /// Notes a gap if the stream starts after `cursor`. A relay need not tell a new consumer that its first events are gone.

@@ -1,6 +1,7 @@
 //! The audit beside somebody else's old relay, which scenarios do not simulate.
 
-use super::events::{AccountFindings, Event, FollowEvents, Followed, Kind, microseconds};
+use super::doubts::Cause;
+use super::events::{AccountFindings, Event, FollowEvents, Followed, HasCaughtUp, Kind, Name, Reused, microseconds};
 use super::limits::Limits;
 use super::report::Verdict;
 use super::state::{Base, Change, State};
@@ -51,12 +52,16 @@ struct World {
     /// The servers that every account has had.
     homes: Vec<&'static str>,
     questions: usize,
+    /// The last number that the server has used twice.
+    reused: u64,
+    has_caught_up: bool,
     introduction: Introduction,
 }
 
 impl World {
     fn new() -> World {
-        let mut world = World { head: 5_000, sent: 700, homes: vec![SERVER], ..World::default() };
+        let introduction = Introduction::of("https://relay.test");
+        let mut world = World { head: 5_000, sent: 700, homes: vec![SERVER], introduction, ..World::default() };
         world.restart();
         world.run(2);
         world
@@ -181,6 +186,8 @@ impl World {
             let status = world.status.map(str::to_owned);
             Some(Standing { server_seq: world.sent - world.lag, is_slowed: false, seq: world.head, status })
         });
+        self.serve(message, |world, _: &HasCaughtUp| Some(world.has_caught_up));
+        self.serve(message, |world, _: &Reused| Some(world.reused));
         self.serve(message, |world, Operations { did }| {
             Some(if did == WEB { Vec::new() } else { world.documents(did) })
         });
@@ -358,7 +365,8 @@ fn change((choice, account, number): (u8, u8, u64)) -> Change {
         1 => Change::Based { server, base: Base { seq: number, position: u64::from(account) * 4 } },
         2 => Change::Judged { id: account.into(), verdict: Verdict::Hidden, at_us: number },
         3 => Change::Named(super::introduction::RelayName::default()),
-        4..8 => Change::Sighted { event: Box::new(event), at_us: number },
+        4 => Change::Doubted { account: Name::of_commits(&event.did), cause: Cause::Barred },
+        5..8 => Change::Sighted { event: Box::new(event), at_us: number },
         _ => Change::Relayed { seq: number, name, is_commit: true, at_us: number },
     }
 }
@@ -398,6 +406,94 @@ fn a_takedown_that_another_relay_has_lifted_causes_no_accusation() {
     world.drop_commit(WEB);
     world.relay_status(ANNA, None, TIME);
     assert_eq!(world.missing(), "1 hidden, 1 unverifiable");
+}
+
+#[test]
+fn a_takedown_that_was_lifted_silently_explains_the_commits_up_to_the_next_one_that_passes() {
+    for is_announced in [true, false] {
+        let mut world = World::new();
+        let policy = if is_announced {
+            world.relay_status(ANNA, Some("takendown"), TIME);
+            ""
+        } else {
+            world.status = Some("takendown");
+            world.drop_commit(ANNA);
+            "1 policy, "
+        };
+        // The audit forgets the event itself, and writes a snapshot.
+        for stranger in 0..3 * UNMATCHED_MAX {
+            world.relay_status(&format!("did:web:{stranger}.test"), None, TIME);
+            world.run(u32::from(stranger % 5 == 0));
+        }
+        world.restart();
+        world.status = None;
+        world.drop_commit(ANNA);
+        world.pass_commit(ANNA);
+        world.drop_commit(ANNA);
+        assert_eq!(world.missing(), format!("1 hidden, {policy}1 unverifiable"));
+    }
+}
+
+#[test]
+fn a_takedown_whose_end_was_announced_explains_no_later_commit() {
+    let mut world = World::new();
+    world.drop_commit(ANNA);
+    let mut state = State::default();
+    for cause in [Cause::Barred, Cause::Ended { at_us: 10_000_000, date_us: 0 }] {
+        state.apply(Change::Doubted { account: Name::of_commits(ANNA), cause });
+    }
+    // The mesh may report a withheld commit late, as after a restart of the audit.
+    let covers = [1_000_000, 11_000_000, 16_000_000].map(|seen_us| state.doubts.covers(&world.sightings[0], seen_us));
+    assert_eq!(covers, [true, true, false]);
+}
+
+#[test]
+fn a_commit_that_another_relay_may_have_been_unable_to_accept_causes_no_accusation() {
+    let stories: [fn(&mut World); 4] = [
+        |world| {
+            world.drop_commit(ANNA);
+            world.reused = world.sent;
+        },
+        |world| {
+            world.drop_commit(ANNA);
+            world.sight_status(Some("deleted"));
+            world.relay_status(ANNA, Some("deleted"), TIME);
+        },
+        |world| {
+            world.drop_commit(WEB);
+            world.sight(WEB, Kind::Identity { time: 0 });
+        },
+        |world| {
+            let (rev, commit) = (Tid::new(290_000_000, 0).unwrap(), Cid::of_raw(b""));
+            world.sight(ANNA, Kind::Commit { rev, commit, key: KEY.to_owned(), may_be_sync: false });
+        },
+    ];
+    for story in stories {
+        let mut world = World::new();
+        story(&mut world);
+        let missing = world.missing();
+        assert!(missing.ends_with(" unverifiable") && !missing.contains(','), "{missing}");
+    }
+}
+
+#[test]
+fn our_own_relay_is_accused_of_a_reused_number_only_once_it_has_caught_up() {
+    let mut world = World { status: Some("#"), ..World::new() };
+    world.drop_commit(ANNA);
+    world.reused = world.sent;
+    assert_eq!(world.missing(), "");
+    world.has_caught_up = true;
+    assert_eq!(world.missing(), "1 hidden");
+}
+
+#[test]
+fn a_last_commit_beyond_the_reported_progress_is_unread_only_without_a_reason() {
+    for (status, expected) in [(Some("takendown"), "1 policy"), (None, "1 unread")] {
+        let mut world = World { lag: 1, status, ..World::new() };
+        world.drop_commit(ANNA);
+        world.run(60);
+        assert_eq!(world.missing(), expected);
+    }
 }
 
 #[test]

@@ -7,6 +7,7 @@ use super::http::{Http, HttpError};
 use atproto::identity::document::{DOCUMENT_BYTES_MAX, Document};
 use hyper::body::Bytes;
 use hyper::{StatusCode, Uri};
+use std::time::Duration;
 
 /// The longest reply. A page of all operations has about 1 MB.
 const BYTES: usize = 8 << 20;
@@ -83,6 +84,11 @@ impl Directory {
     /// [`Self::at`] with a typed error.
     pub(crate) async fn get(&self, path: &str) -> Result<Option<Bytes>, HttpError> {
         self.http.get(&format!("{}{path}", self.address), BYTES).await
+    }
+
+    /// How far the service's clock was behind ours at its last reply that had a date.
+    pub(crate) fn clock_lag(&self) -> Duration {
+        self.http.clock_lag()
     }
 
     /// The JSON at a path; null if there is nothing.

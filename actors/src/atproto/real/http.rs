@@ -1,6 +1,6 @@
 //! `GET` requests that name the program, accept gzip, and honour each host's rate limits.
 
-use super::admission::{Waits, wall};
+use super::admission::{Waits, lock, wall};
 use super::body::Body;
 use super::dial::Dialer;
 use atproto::wire::retry_after;
@@ -10,6 +10,7 @@ use hyper::header::{ACCEPT_ENCODING, DATE, HeaderMap, HeaderValue, LOCATION, RET
 use hyper::{Request, Response, StatusCode, Uri};
 use hyper_util::client::legacy::Client;
 use hyper_util::rt::{TokioExecutor, TokioTimer};
+use std::sync::{Arc, Mutex};
 use std::time::{Duration, Instant};
 use tokio::time::{sleep, timeout};
 
@@ -29,6 +30,7 @@ const LEAST_WAIT: Duration = Duration::from_secs(1);
 pub(crate) struct Http {
     client: Client<Dialer, Empty<Bytes>>,
     waits: Waits,
+    clock_lag: Arc<Mutex<Duration>>,
 }
 
 #[derive(Debug, thiserror::Error)]
@@ -57,7 +59,12 @@ impl HttpError {
 impl Http {
     pub(crate) fn new(dialer: Dialer) -> Http {
         let client = Client::builder(TokioExecutor::new()).pool_timer(TokioTimer::new()).build(dialer);
-        Http { client, waits: Waits::default() }
+        Http { client, waits: Waits::default(), clock_lag: Arc::default() }
+    }
+
+    /// How far the date of the last response that had one was behind our clock.
+    pub(crate) fn clock_lag(&self) -> Duration {
+        *lock(&self.clock_lag)
     }
 
     /// `None` if there is nothing at `url`. A body of more than `bytes_max` is an error.
@@ -131,6 +138,9 @@ impl Http {
         let reply =
             timeout(limit, self.client.request(request)).await.map_err(|_| HttpError::transport(&url, "no answer"))?;
         let reply = reply.map_err(|error| HttpError::transport(&url, cause(&error)))?;
+        if let Some(date) = date(reply.headers()) {
+            *lock(&self.clock_lag) = Duration::from_micros(u64::try_from(wall().saturating_sub(date)).unwrap_or(0));
+        }
         let least = (reply.status() == StatusCode::TOO_MANY_REQUESTS && !is_export(&uri)).then_some(LEAST_WAIT);
         if let Some(wait) = named_pause(reply.status(), reply.headers(), wall()).max(least) {
             self.waits.extend(quota, wait, Instant::now());
@@ -156,12 +166,16 @@ fn is_overload(status: StatusCode) -> bool {
     matches!(status, StatusCode::TOO_MANY_REQUESTS | StatusCode::SERVICE_UNAVAILABLE)
 }
 
+/// The date of a response, in microseconds since 1970.
+fn date(headers: &HeaderMap) -> Option<i64> {
+    i64::try_from(retry_after(headers.get(DATE)?.to_str().ok()?, 0)?.as_micros()).ok()
+}
+
 /// The pause that a response asks for. `wall` is in microseconds since 1970.
 pub(crate) fn named_pause(status: StatusCode, headers: &HeaderMap, wall: i64) -> Option<Duration> {
     let header = |name: &str| headers.get(name)?.to_str().ok();
     // The host names times by its own clock, which may be wrong.
-    let date = header(DATE.as_str()).and_then(|date| i64::try_from(retry_after(date, 0)?.as_micros()).ok());
-    let now = date.unwrap_or(wall);
+    let now = date(headers).unwrap_or(wall);
     let pause = |name| retry_after(header(name)?, now);
     if let Some(pause) = pause(RETRY_AFTER.as_str()).filter(|_| is_overload(status)) {
         return Some(pause);

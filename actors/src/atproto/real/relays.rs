@@ -38,6 +38,8 @@ const LOOK_EVERY: Duration = Duration::from_millis(2_500);
 const HOST_STATUS_AGE: Duration = Duration::from_secs(10);
 /// The status of accounts that the relay does not know. Nobody can tell why.
 const UNKNOWN: &str = "unknown";
+/// A relay whose clock is further behind ours may have refused commits as postdated that the audit takes for timely.
+const CLOCK_LAG_MAX: Duration = Duration::from_secs(60);
 
 /// Configuration of the gateway.
 #[derive(Clone, Debug)]
@@ -210,6 +212,7 @@ impl Shared {
         };
         let repo = relay.http.json(&format!("/xrpc/com.atproto.sync.getRepoStatus?did={did}")).await?;
         let status = (repo["active"] != true).then(|| repo["status"].as_str().unwrap_or(UNKNOWN).to_owned());
+        let status = status.or_else(|| (relay.http.clock_lag() > CLOCK_LAG_MAX).then(|| UNKNOWN.to_owned()));
         // If the relay does not follow the server, there is nothing to wait for on its stream.
         let seq = if host.server_seq == 0 { 0 } else { self.head(relay).await? };
         Ok(Standing { seq, status, ..host })
