@@ -179,11 +179,38 @@ fn the_world_sees_a_relay() {
         (format!("{path}.listRepos?limit=0"), 400, "from 1 to 1000"),
         (format!("{path}.subscribeRepos"), 426, "this is a WebSocket"),
         ("POST /xrpc/com.atproto.sync.requestCrawl\n{\"hostname\":\"127.0.0.1\"}".to_owned(), 400, "public name"),
+        ("POST /xrpc/com.atproto.sync.requestCrawl\n{\"hostname\":\"a.localhost\"}".to_owned(), 401, "--open"),
         (format!("POST /admin/pds/requestCrawl\n{{\"hostname\":\"{host}\"}}"), 401, "without a password"),
         ("GET /else".to_owned(), 404, "NotFound"),
     ] {
         let answer = ask(&relay, &request);
         assert!(answer.0 == status && answer.1.contains(why), "{request}: {answer:?}");
+    }
+}
+
+#[test]
+fn servers_and_directory_are_simulated_only_if_the_file_asks_for_it() {
+    let nodes = ["directory-0", "pds-0", "relay-0"];
+    let refused = Running::prepare("no-engines", &nodes, "");
+    for (node, step) in [("pds-0", "pds = \"sockets://public\""), ("directory-0", "directory = \"https://")] {
+        let said = refused.check(&["cluster", "up", node], 1);
+        assert!(said.contains(step) && said.contains("[engines]"), "{said}");
+    }
+    let engines = "[engines]\ndirectory = \"simulated\"\npds = \"simulated\"\n";
+    let simulated = Running::start("simulated-engines", &nodes, engines);
+    simulated.check(&["atproto", "crawl", "https://pds-0.test"], 0);
+    for cluster in [refused, simulated] {
+        let said = cluster.check(&["atproto", "crawl", "http://localhost:1"], 2);
+        assert!(said.contains("cannot follow") && said.contains("[engines]"), "{said}");
+    }
+}
+
+#[test]
+fn a_front_beyond_loopback_needs_a_password_or_a_flag() {
+    let here = Running::prepare("open-front", &["relay-0"], "");
+    for password in [&[][..], &["--password", ""]] {
+        let said = here.check(&[&["atproto", "relay", "--listen", "0.0.0.0:0"], password].concat(), 2);
+        assert!(said.contains("--open") && said.contains("STORMPROOF_ADMIN_PASSWORD"), "{said}");
     }
 }
 

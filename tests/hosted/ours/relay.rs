@@ -49,7 +49,7 @@ pub fn host(nodes: &[&str]) -> Result {
 #[tokio::main]
 pub async fn front() -> Result {
     let (relay, dialer) = (client_of("relay")?, Dialer::new(Reach::Everywhere)?);
-    let config = front::Config { relay, archive: None, dialer, password: None };
+    let config = front::Config { relay, archive: None, dialer, password: None, is_open: true };
     front::serve(TcpListener::bind("0.0.0.0:2470").await?, config).await;
     Err("the listener has failed".into())
 }

@@ -125,6 +125,12 @@ impl Common {
         u32::try_from(file.get("settings")?.get(role)?.get(name)?.as_integer()?).ok()
     }
 
+    /// What the cluster file names as a role's engine.
+    pub fn engine(&self, role: &str) -> Option<String> {
+        let file: toml::Table = input::read(&self.cluster).ok()?.parse().ok()?;
+        Some(file.get("engines")?.get(role)?.as_str()?.to_owned())
+    }
+
     /// How long a request is tried.
     pub fn deadline(&self) -> Duration {
         Duration::from_secs(self.deadline)

@@ -5,6 +5,7 @@ mod monitor;
 mod page;
 
 use super::dial::{Dialer, Reach};
+use super::engine::SERVERS;
 use super::front::{self, xrpc::RETRY};
 use atproto::message::Crawl;
 use clap::{Args, Subcommand};
@@ -35,7 +36,7 @@ enum Command {
     /// Serves a cluster's relay: its stream as a WebSocket, and the protocol's HTTP methods.
     #[command(after_help = "Examples:
   stormproof atproto relay --cluster atproto.toml
-  stormproof atproto relay --cluster atproto.toml --listen 0.0.0.0:2470
+  stormproof atproto relay --cluster atproto.toml --listen 0.0.0.0:2470 --open
 If the cluster has an archive, consumers can go back to its last gap, and get nothing that was deleted meanwhile.
 It speaks HTTP; for TLS, put a proxy such as Caddy or nginx in front of it.")]
     Relay(RelayArgs),
@@ -67,8 +68,12 @@ struct RelayArgs {
     #[arg(long, value_name = "IP:PORT", default_value = "127.0.0.1:2470")]
     listen: SocketAddr,
     /// Lets the user `admin` with this password add any server: POST /admin/pds/requestCrawl.
+    /// Prefer the variable, because other users can read a command line.
     #[arg(long, value_name = "PASSWORD", env = "STORMPROOF_ADMIN_PASSWORD", hide_env_values = true)]
     password: Option<String>,
+    /// Lets anyone ask the relay to follow a public server (requestCrawl). Otherwise that needs the password.
+    #[arg(long)]
+    open: bool,
     #[command(flatten)]
     common: Common,
 }
@@ -133,6 +138,12 @@ fn role(cluster: &Cluster, role: &str) -> Option<Client> {
 }
 
 async fn relay(args: &RelayArgs) -> Result<ExitCode, Failure> {
+    let is_local = args.listen.ip().to_canonical().is_loopback();
+    if !is_local && !args.open && args.password.as_ref().is_none_or(String::is_empty) {
+        let why = format!("{} is beyond loopback, and the front has no password", args.listen);
+        let remedy = "add --open for a public relay, or set STORMPROOF_ADMIN_PASSWORD, which requestCrawl then demands";
+        return Err(failure(USAGE, why, remedy));
+    }
     let cluster = args.common.read_cluster()?;
     let relay = Client::new(&cluster.role("relay")?);
     let archive = role(&cluster, "archive");
@@ -142,8 +153,12 @@ async fn relay(args: &RelayArgs) -> Result<ExitCode, Failure> {
         failure(USAGE, format!("{}: {error}", args.listen), "choose another address: --listen IP:PORT")
     })?;
     eprintln!("http://{}/ shows the relay; Ctrl-C ends", args.listen);
+    if !args.open {
+        eprintln!("servers cannot ask to be followed; --open lets them");
+    }
+    let config = front::Config { relay, archive, dialer, password: args.password.clone(), is_open: args.open };
     tokio::select! {
-        () = front::serve(listener, front::Config { relay, archive, dialer, password: args.password.clone() }) => {}
+        () = front::serve(listener, config) => {}
         _ = tokio::signal::ctrl_c() => {}
     }
     Ok(ExitCode::SUCCESS)
@@ -159,6 +174,7 @@ async fn crawl(args: &CrawlArgs) -> Result<ExitCode, Failure> {
     if servers.len() < args.servers.len() {
         return Err(failure(USAGE, "an address is too long", "a host name has at most 253 characters"));
     }
+    check_engine(&args.common, &cluster, &servers)?;
     let mut told = Vec::new();
     let mut failed = None;
     for name in ["mesh", "relay"] {
@@ -177,6 +193,16 @@ async fn crawl(args: &CrawlArgs) -> Result<ExitCode, Failure> {
     let text = format!("the {} now follow{} them", told.join(" and the "), if told.len() == 1 { "s" } else { "" });
     let _ = args.common.print(text.as_bytes(), &json!({ "servers": args.servers, "told": told }));
     Ok(ExitCode::SUCCESS)
+}
+
+/// Refuses real servers in a cluster that cannot connect to them. Simulated ones have names in the reserved domain `test`.
+fn check_engine(common: &Common, cluster: &Cluster, servers: &[String]) -> Result<(), Failure> {
+    // The file of a client may name only the nodes that it asks.
+    let connects =
+        cluster.role(SERVERS).is_err() || common.engine(SERVERS).is_some_and(|url| url.starts_with("sockets:"));
+    let Some(server) = servers.iter().find(|server| !connects && !server.ends_with(".test")) else { return Ok(()) };
+    let why = format!("the cluster cannot follow {server}: its `{SERVERS}` nodes connect to no real server");
+    Err(failure(USAGE, why, "write pds = \"sockets://public\" under [engines], and restart those nodes"))
 }
 
 /// Names servers, as many at a time as fit into a message.

@@ -54,6 +54,8 @@ pub struct Config {
     pub dialer: Dialer,
     /// Lets whoever knows it add any server.
     pub password: Option<String>,
+    /// Whether `requestCrawl` works without the password.
+    pub is_open: bool,
 }
 
 struct Front {
@@ -154,10 +156,27 @@ mod tests {
     use tokio::time::timeout;
 
     #[tokio::test]
+    async fn an_empty_password_admits_nobody() {
+        let silent_relay = TcpListener::bind("127.0.0.1:0").await.unwrap();
+        let relay = Client::new(&client::Cluster::new("test", [("relay-0", silent_relay.local_addr().unwrap())]));
+        let dialer = Dialer::new(Reach::Public).unwrap();
+        let mut config = Config { relay, archive: None, dialer, password: None, is_open: false };
+        // An admitted request fails next for its empty body.
+        for (password, given, status) in [("a", "a", 400), ("a", "b", 401), ("", "", 401)] {
+            config.password = Some(password.to_owned());
+            let login = format!("Basic {}", data_encoding::BASE64.encode(format!("admin:{given}").as_bytes()));
+            let request = Request::post("/admin/pds/requestCrawl").header(header::AUTHORIZATION, &login);
+            let (head, ()) = request.body(()).unwrap().into_parts();
+            assert_eq!(answer(&config, &head, b"").await.unwrap_or_else(Refusal::into_response).status(), status);
+        }
+    }
+
+    #[tokio::test]
     async fn a_consumer_counts_as_a_connection() {
         let silent_relay = TcpListener::bind("127.0.0.1:0").await.unwrap();
         let relay = Client::new(&client::Cluster::new("test", [("relay-0", silent_relay.local_addr().unwrap())]));
-        let config = Config { relay, archive: None, dialer: Dialer::new(Reach::Public).unwrap(), password: None };
+        let dialer = Dialer::new(Reach::Public).unwrap();
+        let config = Config { relay, archive: None, dialer, password: None, is_open: true };
         let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
         let url = format!("ws://{}/xrpc/com.atproto.sync.subscribeRepos", listener.local_addr().unwrap());
         tokio::spawn(accept(listener, config, Arc::new(Semaphore::new(1))));

@@ -4,7 +4,7 @@ use super::Config;
 use crate::atproto::real::dial::{Dialer, Target};
 use crate::atproto::real::directory::Directory;
 use atproto::identity::document::address;
-use atproto::message::{Crawl, Host, Hosts, Repo, Repos};
+use atproto::message::{Crawl, Host, Hosts, PublicCrawl, Repo, Repos};
 use client::{AskError, Client};
 use contract::calls::Retry;
 use http_body_util::Full;
@@ -32,6 +32,10 @@ pub(super) struct Refusal {
 }
 
 impl Refusal {
+    fn unauthorised(why: &str) -> Refusal {
+        Refusal::new(StatusCode::UNAUTHORIZED, "AuthenticationRequired", why)
+    }
+
     fn new(status: StatusCode, error: &'static str, message: impl Into<String>) -> Refusal {
         Refusal { status, error, message: message.into() }
     }
@@ -103,7 +107,15 @@ pub(super) async fn answer(config: &Config, head: &Parts, body: &[u8]) -> Answer
         (true, Some("getRepoStatus")) => Ok(json_response(&status(&repo(relay, &given("did")?).await?))),
         (true, Some("getLatestCommit")) => latest_commit(&repo(relay, &given("did")?).await?),
         (true, Some("getRepo")) => redirect(&repo(relay, &given("did")?).await?, &head.uri),
-        (false, Some("requestCrawl")) => request_crawl(config, &hostname(body)?).await,
+        (false, Some("requestCrawl")) => {
+            let server = public_server(&hostname(body)?)?;
+            if !config.is_open {
+                let why =
+                    "this relay follows only the servers that its operator names, unless it is started with --open";
+                authorise(config, head).map_err(|_| Refusal::unauthorised(why))?;
+            }
+            request_crawl(config, server).await
+        }
         (false, _) if path == "/admin/pds/requestCrawl" => {
             authorise(config, head)?;
             let server = hostname(body)?;
@@ -243,8 +255,8 @@ fn hostname(body: &[u8]) -> Result<String, Refusal> {
     Ok(name.ok_or_else(|| Refusal::invalid("hostname is missing"))?.to_owned())
 }
 
-/// Anybody may ask, so the server must have a public name, and say that it is one.
-async fn request_crawl(config: &Config, hostname: &str) -> Answer {
+/// Anybody may ask an open relay, so the server must have a public name.
+fn public_server(hostname: &str) -> Result<String, Refusal> {
     let hostname = hostname.trim_start_matches("https://").trim_end_matches('/');
     let is_name =
         |name: &str| name.contains('.') && name.chars().all(|c| c.is_ascii_alphanumeric() || "-.".contains(c));
@@ -253,11 +265,14 @@ async fn request_crawl(config: &Config, hostname: &str) -> Answer {
     if !is_name(hostname) || is_address {
         return Err(Refusal::invalid("write the public name of the server, without a port"));
     }
-    let server = format!("https://{hostname}");
+    Ok(format!("https://{hostname}"))
+}
+
+async fn request_crawl(config: &Config, server: String) -> Answer {
     let described = is_server(&config.dialer, &server).await;
-    described
-        .map_err(|why| Refusal::invalid(format!("{hostname} does not reply as a personal data server: {why:#}")))?;
-    crawl(&config.relay, server).await
+    described.map_err(|why| Refusal::invalid(format!("{server} does not reply as a personal data server: {why:#}")))?;
+    config.relay.ask(PublicCrawl { server }, RETRY).await?;
+    Ok(json_response(&json!({})))
 }
 
 async fn is_server(dialer: &Dialer, server: &str) -> anyhow::Result<()> {
@@ -276,14 +291,16 @@ async fn crawl(relay: &Client, server: String) -> Answer {
 
 /// The user `admin` with the password, as for the reference relay.
 fn authorise(config: &Config, head: &Parts) -> Result<(), Refusal> {
-    let refused = |why: &str| Refusal::new(StatusCode::UNAUTHORIZED, "AuthenticationRequired", why);
-    let Some(password) = &config.password else { return Err(refused("this relay was started without a password")) };
+    let password = config.password.as_ref().filter(|password| !password.is_empty());
+    let Some(password) = password else {
+        return Err(Refusal::unauthorised("this relay was started without a password"));
+    };
     let given = head.headers.get(header::AUTHORIZATION).and_then(|value| value.to_str().ok()?.strip_prefix("Basic "));
     let given = given.and_then(|given| data_encoding::BASE64.decode(given.as_bytes()).ok());
     // Hashes are compared, so the time says nothing about the password.
     let hash = |text: &[u8]| sha1_smol::Sha1::from(text).digest().bytes();
     let is_right = given.is_some_and(|given| hash(&given) == hash(format!("admin:{password}").as_bytes()));
-    if is_right { Ok(()) } else { Err(refused("wrong user or password")) }
+    if is_right { Ok(()) } else { Err(Refusal::unauthorised("wrong user or password")) }
 }
 
 #[cfg(test)]
