@@ -2,7 +2,7 @@
 //!
 //! Such a relay can only be asked about an account's present status. By then it may have lifted a takedown, even without a word.
 
-use super::events::{Event, Kind};
+use super::events::{Event, Kind, Name};
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -32,9 +32,18 @@ impl Cause {
     }
 }
 
+/// Of all causes, only [`Cause::Barred`] also lets a relay withhold the account's changes of status.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+enum Takedown {
+    Lasting,
+    Lifted { at_us: u64 },
+}
+
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) struct Doubt {
     cause: Cause,
+    /// It outlasts later causes.
+    takedown: Option<Takedown>,
     /// The order of the first commit that the relay has passed on since. Later ones have no excuse.
     until: Option<u64>,
     position: u64,
@@ -43,7 +52,7 @@ pub(super) struct Doubt {
 impl Doubt {
     /// The lowest is forgotten first. A takedown may last for years, and other causes are far more frequent.
     fn rank(&self, account: u64) -> (bool, u64, u64) {
-        (self.cause == Cause::Barred && self.until.is_none(), self.position, account)
+        (self.takedown == Some(Takedown::Lasting) && self.until.is_none(), self.position, account)
     }
 }
 
@@ -56,7 +65,13 @@ pub(super) struct Doubts {
 
 impl Doubts {
     pub(super) fn add(&mut self, account: u64, cause: Cause, position: u64, max: usize) {
-        self.set(account, Doubt { cause, until: None, position }, max);
+        let before = self.by_account.get(&account).filter(|it| it.until.is_none()).and_then(|it| it.takedown);
+        let takedown = match (cause, before) {
+            (Cause::Barred, _) => Some(Takedown::Lasting),
+            (Cause::Ended { at_us, .. }, Some(Takedown::Lasting)) => Some(Takedown::Lifted { at_us }),
+            _ => before,
+        };
+        self.set(account, Doubt { cause, takedown, until: None, position }, max);
     }
 
     pub(super) fn set(&mut self, account: u64, doubt: Doubt, max: usize) {
@@ -83,12 +98,23 @@ impl Doubts {
         self.by_account.get(&account).is_some_and(|it| it.until.is_none() && !matches!(it.cause, Cause::Ended { .. }))
     }
 
-    /// Whether this is a commit that the relay may have had cause to leave out. The mesh reported it at `seen_us`.
+    /// Whether the relay may have had cause to leave this event out. The mesh reported it at `seen_us`.
     pub(super) fn covers(&self, event: &Event, seen_us: u64) -> bool {
-        let (Kind::Commit { rev, .. }, name) = (&event.kind, event.name()) else { return false };
-        let Some(doubt) = self.by_account.get(&name.subject) else { return false };
-        let has_ended = matches!(doubt.cause, Cause::Ended { at_us, date_us }
-            if seen_us > at_us.saturating_add(LAG_MICROSECONDS) && rev.microseconds() > date_us);
-        !has_ended && doubt.until.is_none_or(|until| name.order < until)
+        let Some(doubt) = self.by_account.get(&Name::of_commits(&event.did)) else { return false };
+        let is_after = |at_us: u64| seen_us > at_us.saturating_add(LAG_MICROSECONDS);
+        let (has_ended, order) = match (&event.kind, doubt.takedown) {
+            (Kind::Commit { rev, .. }, _) => {
+                let has_ended = matches!(doubt.cause, Cause::Ended { at_us, date_us }
+                    if is_after(at_us) && rev.microseconds() > date_us);
+                (has_ended, event.name().order)
+            }
+            (Kind::Account { time, .. }, Some(takedown)) => {
+                // The order of a commit is its date, followed by ten bits.
+                let order = u64::try_from(*time).unwrap_or(0).saturating_mul(1 << 10);
+                (matches!(takedown, Takedown::Lifted { at_us } if is_after(at_us)), order)
+            }
+            _ => return false,
+        };
+        !has_ended && doubt.until.is_none_or(|until| order < until)
     }
 }

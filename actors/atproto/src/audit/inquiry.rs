@@ -297,12 +297,14 @@ fn find_redated(state: &State, Open { event, seen_us, .. }: &Open) -> Option<u64
     state.recent.find_similar(name, |found| found.name.order >= earliest)
 }
 
-/// Whether another relay had a cause to leave this commit out, or has itself declared the account active since.
+/// Whether another relay had a cause to leave this event out, or has itself declared the account active since this commit.
 fn was_reinstated(state: &State, Open { event, seen_us, .. }: &Open) -> bool {
+    if state.doubts.covers(event, *seen_us) {
+        return true;
+    }
     let Kind::Commit { rev, .. } = event.kind else { return false };
     let is_later = |found: Unmatched| found.at_us >= *seen_us || found.name.order >= rev.microseconds();
-    state.doubts.covers(event, *seen_us)
-        || state.recent.find_similar(Name::account(&event.did, None, 0), is_later).is_some()
+    state.recent.find_similar(Name::account(&event.did, None, 0), is_later).is_some()
 }
 
 fn is_ahead(Open { event, seen_us, .. }: &Open) -> bool {

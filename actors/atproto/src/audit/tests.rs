@@ -435,6 +435,17 @@ fn a_takedown_that_was_lifted_silently_explains_the_commits_up_to_the_next_one_t
 }
 
 #[test]
+fn a_takedown_that_was_lifted_silently_explains_a_missing_deletion() {
+    for (before, expected) in [("takendown", "1 unverifiable"), ("deactivated", "1 hidden")] {
+        let mut world = World::new();
+        world.relay_status(ANNA, Some(before), TIME);
+        world.run(1);
+        world.sight_status(Some("deleted"));
+        assert_eq!(world.missing(), expected);
+    }
+}
+
+#[test]
 fn a_takedown_whose_end_was_announced_explains_no_later_commit() {
     let mut world = World::new();
     world.drop_commit(ANNA);
