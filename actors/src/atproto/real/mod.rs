@@ -30,6 +30,7 @@ pub mod engine;
 pub mod follow;
 pub mod front;
 mod handshake;
+mod hosts;
 mod http;
 mod listing;
 pub mod relays;

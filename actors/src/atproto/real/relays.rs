@@ -6,13 +6,13 @@
 
 use super::admission::Pools;
 use super::dial::Reach;
-use super::directory::Directory;
+use super::hosts::HostList;
 use super::listing::Listing;
 use super::servers;
 use super::service::{Client, Service, probe};
 use super::upstream::{Server, UpstreamError, connect};
 use anyhow::Error;
-use atproto::message::{Ask, Host, Hosts, Repos, Standing, Subscribe};
+use atproto::message::{Ask, Hosts, Repos, Standing, Subscribe};
 use atproto::stream::parts::fitting;
 use atproto::wire::Frame;
 use component::{ReplyMessage, RequestMessage};
@@ -21,7 +21,6 @@ use contract::{Addr, Context, Halt, mark, message};
 use host::ProcessHandle;
 use host::gateway::Requests;
 use serde::{Deserialize, Serialize};
-use serde_json::Value;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
@@ -150,7 +149,8 @@ async fn serve(Config { address, reach, door: mailbox }: Config, mut requests: R
                     .await
                     .map(|answer| Done::Answered(reply_to, ReplyMessage { id, answer })),
                 Question::Hosts(RequestMessage { id, reply_to, question }) => {
-                    hosts(&relay.http, &question).await.map(|answer| Done::Hosts(reply_to, ReplyMessage { id, answer }))
+                    let hosts = shared.host_list.page(&relay.http, &question).await;
+                    hosts.map(|answer| Done::Hosts(reply_to, ReplyMessage { id, answer }))
                 }
                 Question::Repos(RequestMessage { id, reply_to, question }) => {
                     let repos = shared.listing.repos(&relay.http, &question, bytes_max).await;
@@ -163,28 +163,6 @@ async fn serve(Config { address, reach, door: mailbox }: Config, mut requests: R
     }
 }
 
-/// The servers that the relay follows. There is one page: other relays number their pages in their own ways.
-async fn hosts(relay: &Directory, Hosts { from, .. }: &Hosts) -> anyhow::Result<Vec<Host>> {
-    if !from.is_empty() {
-        return Ok(Vec::new());
-    }
-    let page = relay.json("/xrpc/com.atproto.sync.listHosts?limit=999").await?;
-    let hosts = page["hosts"].as_array().into_iter().flatten();
-    let host = |host: &Value| {
-        let name = host["hostname"].as_str()?;
-        Some(Host {
-            // Only tests have servers with a port, and no TLS.
-            address: format!("{}://{name}", if name.contains(':') { "http" } else { "https" }),
-            seq: host["seq"].as_u64().unwrap_or(0),
-            accounts: host["accountCount"].as_u64().unwrap_or(0),
-            refused: 0,
-            is_connected: host["status"] == "active",
-            is_slowed: host["status"] == "throttled",
-        })
-    };
-    Ok(hosts.filter_map(host).collect())
-}
-
 /// The replies of the relay that several requests use.
 #[derive(Default)]
 struct Shared {
@@ -192,6 +170,7 @@ struct Shared {
     hosts: Mutex<BTreeMap<String, (Instant, Standing)>>,
     /// When the last look at the end of the stream began, and its result.
     head: Mutex<Option<(Instant, Result<u64, String>)>>,
+    host_list: HostList,
     listing: Listing,
 }
 
