@@ -56,8 +56,10 @@ pub fn keep_replaced(turn: &mut Turn<'_>, paths: &Paths, id: &str, tool: &str) -
         return Ok(None);
     }
     verify(turn, paths, id)?;
-    // An interrupted repair may have the last batch in a file that no snapshot copies.
-    if format::status(turn, paths).tried()? == Ok(Status::Ready)
+    // An interrupted repair may have the last batch in a file that no snapshot copies. A missing ledger must stay so, or
+    // the restored one would get the permissions of a new file.
+    if turn.stat(&paths.ledger)?.is_some()
+        && format::status(turn, paths).tried()? == Ok(Status::Ready)
         && let Ok(tail) = ledger::catch_up(turn, paths, None).tried()?
     {
         ledger::forget(turn, &tail)?;
