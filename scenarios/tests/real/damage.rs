@@ -160,7 +160,7 @@ fn a_backup_verifies_the_routing_service_the_bookies_and_the_snapshots() {
     setup.expect("cluster down", 0, "");
     let places = [
         ("rcs-0", "wal", 20),
-        ("rcs-0", "snapshot", -1),
+        ("rcs-0", "snapshot", 20),
         ("bookie-1", "bookie.log", 20),
         ("dss_store-0", "object", -1),
     ];

@@ -83,14 +83,20 @@ pub fn read(logs: &[Name], snapshots: &[Name], fresh: u64, disk: &mut Disk<'_>) 
 /// Reads the log and the snapshot of a stopped member. `disk` should discard writes.
 ///
 /// # Errors
-/// If entries or promises are lost.
+/// If entries, promises or the snapshot are lost.
 pub fn verify(disk: &mut Disk<'_>) -> Result<(), Halt> {
     let (logs, snapshots) = (Names::new(0).find(LOG, disk)?, Names::new(0).find(SNAPSHOT, disk)?);
-    match (read(&logs, &snapshots, 1, disk)?.verdict, logs.last()) {
-        (Verdict::Rotten { .. } | Verdict::Forgotten, Some(log)) => {
-            Err(Halt::new(format!("{log} is damaged, or its snapshot is damaged or missing")))
-        }
-        _ => Ok(()),
+    let Some(&log) = logs.last() else { return Ok(()) };
+    let Recovered { kept, verdict } = read(&logs, &snapshots, 1, disk)?;
+    let (file, contents) = Segment::open::<Step<'static>>(log, disk)?;
+    file.close(disk);
+    // A start does without the snapshot while the log has all entries, but the disk has still lost data.
+    if kept.snapshot.is_none() && newest_head(&contents).is_some_and(|head| head.snapshot.is_some()) {
+        return Err(Halt::new(format!("the snapshot of {log} is damaged or missing")));
+    }
+    match verdict {
+        Verdict::Rotten { .. } | Verdict::Forgotten => Err(Halt::new(format!("{log} is damaged"))),
+        Verdict::Fresh | Verdict::Whole { .. } => Ok(()),
     }
 }
 
