@@ -68,6 +68,11 @@ impl<'j> Cursor<'j> {
         }
     }
 
+    /// The text from `start` up to here.
+    pub fn since(&self, start: usize) -> &'j str {
+        &self.json[start..self.at]
+    }
+
     /// Whether the string that was just read is the name of a field.
     pub fn is_after_name(&self) -> bool {
         self.json[self.at..].trim_ascii_start().starts_with(':')
@@ -101,7 +106,7 @@ impl<'j> Cursor<'j> {
 
 impl Literal<'_> {
     /// Turns edits of the value into edits of the JSON text, so that the rest of the string keeps its escapes.
-    /// The new texts must need no escaping.
+    /// The new texts must need no escaping, except for quotes and backslashes.
     pub fn locate(&self, edits: &mut [Edit]) {
         edits.sort_by_key(|(range, _)| range.start);
         let mut in_value = 0;
@@ -116,7 +121,10 @@ impl Literal<'_> {
         };
         let mut start = 0;
         let mut covered = 0;
-        for (range, _) in edits {
+        for (range, text) in edits {
+            if text.contains('"') {
+                *text = text.replace('\\', "\\\\").replace('"', "\\\"");
+            }
             // Edits that overlap must still overlap afterwards.
             if range.start >= covered {
                 start = advance(range.start);

@@ -14,10 +14,24 @@ pub enum Denial {
     PathEscapes,
     #[error("the address is longer than {limit} bytes: send the data in the body")]
     UrlTooLong { limit: usize },
-    #[error("the policy drops JSON fields for this destination, and the payload is not JSON")]
+    #[error(
+        "the policy drops JSON fields for this destination, and the payload or a file in it is not JSON: send valid \
+        JSON or JSON Lines, and other files in a form to /v1/files"
+    )]
     NotJson,
-    #[error("{problem}: to allow it, list \"{kind}\" in the destination's `uninspected`")]
-    Opaque { problem: &'static str, kind: &'static str },
+    #[error("the policy drops JSON fields for this destination, and the JSON has more than {limit} levels: flatten it")]
+    TooDeep { limit: usize },
+    #[error("{problem}: to allow it, set `uninspected = {list:?}` for the destination")]
+    Opaque { problem: &'static str, list: Vec<&'static str> },
+    #[error("a binary file has a secret, which cannot be redacted: remove it, or send the file's text instead")]
+    SecretInFile,
+    #[error("a compressed file has fields that the policy drops: send it uncompressed")]
+    FieldInFile,
+    #[error(
+        "signed or encrypted content has a secret that did not come from this destination: remove that block, or \
+        start a new conversation"
+    )]
+    SecretInSigned,
     #[error("the budget `{budget}` counts tokens or money, and the request does not show what it can use: {remedy}")]
     UnboundedCost { budget: String, remedy: &'static str },
     #[error("the model `{model}` has no price: add one to [destinations.{destination}.prices]")]
@@ -26,10 +40,14 @@ pub enum Denial {
         "stored input or a document can fill the model's context window, and the budget `{budget}` is too small for the assumed {tokens} tokens: set `context` in the model's prices"
     )]
     UnknownContext { budget: String, tokens: u64 },
-    #[error("an upload of text can have {limit} parts: send larger ones")]
+    #[error("an upload can have {limit} parts: send larger ones")]
     TooManyParts { limit: usize },
     #[error("this part and an earlier one together contain a secret or an address: {UPLOAD_REMEDY}")]
     SecretAcrossParts,
     #[error("redacting this part would change the length that its upload has declared: {UPLOAD_REMEDY}")]
     PartRedacted,
+    #[error(
+        "the policy drops JSON fields, which cannot be found in parts: upload the file in one request to /v1/files"
+    )]
+    PartUnderDrop,
 }

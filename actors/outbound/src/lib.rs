@@ -17,15 +17,21 @@
 //! | O6 | a charge covers the bill, and an exact one equals it | [`billing`]: a doubtful count is charged as an estimate |
 //! | O7 | redacted values stay inside, and the client gets them back | [`reduction`] and [`reply`] |
 
+// First, so that the other modules can use its macro.
+#[macro_use]
+mod patterns;
+
 pub mod billing;
 pub mod boundary;
 pub mod chunks;
+mod clearance;
 mod content;
 pub mod cost;
 pub mod coverage;
 mod cursor;
 mod denial;
 mod edit;
+mod encoded;
 pub mod evidence;
 pub mod facts;
 mod layout;
@@ -33,8 +39,8 @@ pub mod message;
 mod metrics;
 mod multipart;
 pub mod opaque;
+mod packed;
 mod paths;
-mod patterns;
 pub mod placeholder;
 pub mod planted;
 pub mod policy;
@@ -45,6 +51,7 @@ pub mod request;
 mod restorer;
 mod roles;
 mod schema;
+pub mod signed;
 mod tariff;
 pub mod testing;
 pub mod upload;

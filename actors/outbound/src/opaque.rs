@@ -1,10 +1,9 @@
-//! Content that cannot be inspected or must not be changed. It leaves byte for byte, or the request is refused.
+//! Content that must not be changed. It leaves byte for byte once a scan has cleared it, or the request is refused.
 
-use super::denial::Denial;
 use super::policy::Trust;
 use serde::{Deserialize, Serialize};
 
-/// How much of a payload left without inspection.
+/// How much of a payload left as opaque content, which is scanned but cannot be read in full.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[non_exhaustive]
 pub struct Uninspected {
@@ -26,23 +25,43 @@ pub(super) enum Opaque {
     Binary,
     /// A key that the service needs to call a third party.
     Credentials,
+    /// A file that is compressed or encrypted in a way that prevents a scan.
+    Unreadable,
+    /// A binary file in which the scan has found an address.
+    Addresses,
 }
 
 impl Opaque {
-    /// Whether it may leave if the policy has no list.
-    pub fn passes_by_default(self, trust: Trust) -> bool {
-        self != Opaque::Binary || trust != Trust::Public
+    /// The kinds that may leave if the policy has no list.
+    pub fn defaults(trust: Trust) -> &'static [Opaque] {
+        match trust {
+            Trust::Own | Trust::Contracted => &[Opaque::Signed, Opaque::Encoded, Opaque::Binary],
+            Trust::Public => &[Opaque::Signed],
+        }
     }
 
-    /// The reason for refusing it, with the remedy.
-    pub fn denial(self) -> Denial {
-        let (problem, kind) = match self {
-            Opaque::Signed => ("signed or encrypted content cannot be redacted", "signed"),
-            Opaque::Encoded => ("a binary file in base64 cannot be inspected", "encoded"),
-            Opaque::Binary => ("a binary payload cannot be inspected", "binary"),
-            Opaque::Credentials => ("the request has credentials for a tool", "credentials"),
-        };
-        Denial::Opaque { problem, kind }
+    /// Its name in a policy.
+    pub fn name(self) -> &'static str {
+        match self {
+            Opaque::Signed => "signed",
+            Opaque::Encoded => "encoded",
+            Opaque::Binary => "binary",
+            Opaque::Credentials => "credentials",
+            Opaque::Unreadable => "unreadable",
+            Opaque::Addresses => "addresses",
+        }
+    }
+
+    /// The reason for refusing it.
+    pub fn problem(self) -> &'static str {
+        match self {
+            Opaque::Signed => "signed or encrypted content cannot be redacted",
+            Opaque::Encoded => "a binary file in base64 cannot be redacted",
+            Opaque::Binary => "a binary payload cannot be redacted",
+            Opaque::Credentials => "the request has credentials for a tool",
+            Opaque::Unreadable => "a file is encrypted, damaged, too large to unpack or in an unsupported compression",
+            Opaque::Addresses => "a binary file has an e-mail address or telephone number, which cannot be replaced",
+        }
     }
 }
 
@@ -50,5 +69,7 @@ impl Opaque {
 pub(super) fn is_binary(file: &[u8]) -> bool {
     let is_control = |byte: &u8| byte.is_ascii_control() && !byte.is_ascii_whitespace();
     // A PDF may be all ASCII, but it has a table of byte offsets. Text in Latin-1 has no control characters.
-    file.starts_with(b"%PDF-") || file.contains(&0) || (str::from_utf8(file).is_err() && file.iter().any(is_control))
+    file.trim_ascii_start().starts_with(b"%PDF-")
+        || file.contains(&0)
+        || (str::from_utf8(file).is_err() && file.iter().any(is_control))
 }

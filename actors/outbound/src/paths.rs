@@ -26,6 +26,21 @@ pub(super) fn removes(paths: &[String], names: &[&str]) -> bool {
     })
 }
 
+/// The remaining steps at a field of a form, whose name may be a path as in `metadata[team]`.
+pub(super) fn in_form<'p>(paths: &'p [Vec<Step>], name: &str) -> Remaining<'p> {
+    let mut remaining = Remaining::default();
+    remaining.begin(paths);
+    for (level, step) in name.split('[').map(|step| step.trim_end_matches(']')).enumerate() {
+        remaining = match step.parse() {
+            _ if remaining.is_match() || name.is_empty() => break,
+            Ok(index) if level > 0 => remaining.item(index),
+            _ if step.is_empty() => remaining.item(0),
+            _ => remaining.field(step),
+        };
+    }
+    remaining
+}
+
 /// Every reading of the paths. Names may contain `/` or `$`, so the plain dotted reading always applies too.
 pub(super) fn readings(paths: &[String]) -> Vec<Vec<Step>> {
     let mut readings = Vec::new();

@@ -3,6 +3,7 @@
 //! A placeholder is a keyed hash of its value. It is the same in every request, which keeps prompt caches valid, and
 //! it reveals nothing without the key. Its characters need no escaping in JSON, URLs or shells.
 
+use super::signed::Mark;
 use aho_corasick::{AhoCorasick, AhoCorasickKind, MatchKind};
 use memchr::memmem::Finder;
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
@@ -31,6 +32,7 @@ pub struct Naming {
     key: Option<[u8; 32]>,
     salt: Option<[u8; 32]>,
     earlier: Arc<Values>,
+    received: Arc<BTreeSet<Mark>>,
 }
 
 impl Naming {
@@ -54,6 +56,21 @@ impl Naming {
     #[must_use]
     pub fn remembering(self, earlier: Arc<Values>) -> Naming {
         Naming { earlier, ..self }
+    }
+
+    /// Lets signed content have these secrets, which a [`Witness`](super::signed::Witness) saw the destination write.
+    #[must_use]
+    pub fn having_received(self, secrets: BTreeSet<Mark>) -> Naming {
+        Naming { received: Arc::new(secrets), ..self }
+    }
+
+    pub(super) fn has_received(&self, secret: &Mark) -> bool {
+        self.received.contains(secret)
+    }
+
+    /// Whether some bytes contain a secret of the client's earlier requests.
+    pub(super) fn has_earlier_secret(&self, bytes: &[u8]) -> bool {
+        self.earlier.searcher.as_ref().is_some_and(|searcher| searcher.is_match(bytes))
     }
 
     /// The value that an address's placeholder stands for. `%40` must come back as it was written, to keep a URL

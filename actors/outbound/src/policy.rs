@@ -28,6 +28,9 @@ pub struct Policy {
     pub version: u64,
     /// A secret from which placeholders are derived. Without it they are numbered within each payload.
     pub salt: Option<String>,
+    /// Whether a gateway without `senders` serves everyone who can reach it, and not only its owner.
+    #[serde(default)]
+    pub open: bool,
     /// The destinations, by name.
     #[serde(default)]
     pub destinations: BTreeMap<Name, Destination>,
@@ -75,7 +78,7 @@ pub enum Trust {
     Own,
     /// It gets placeholders for them.
     Contracted,
-    /// It also gets no binary payloads, which cannot be inspected.
+    /// It also gets no binary files, which cannot be read in full.
     #[default]
     Public,
 }

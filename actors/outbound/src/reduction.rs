@@ -8,10 +8,12 @@ use super::patterns::Seen;
 use super::placeholder::{self, Naming};
 use super::policy::Trust;
 use super::schema::Place;
-use super::walk;
+use super::{paths, walk};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 use std::marker::PhantomData;
+
+pub use super::patterns::compile as compile_patterns;
 
 /// The replacement of a secret that gets no placeholder.
 pub(super) const REMOVED: &str = "[removed]";
@@ -32,15 +34,15 @@ pub struct Removed {
 /// Reduces the parts of one request.
 #[derive(Debug)]
 pub struct Reducer<'p> {
-    trust: Trust,
-    naming: Naming,
+    pub(super) trust: Trust,
+    pub(super) naming: Naming,
     /// The lifetime is part of the public interface.
     policy: PhantomData<&'p str>,
     /// The counts of the values removed so far.
     pub removed: Removed,
     /// The placeholder of each value.
     pub placeholders: BTreeMap<String, String>,
-    /// The content that has passed without inspection.
+    /// The opaque content so far.
     pub uninspected: Uninspected,
     pub(super) opened: Opened,
 }
@@ -71,7 +73,7 @@ impl<'p> Reducer<'p> {
 
     /// Reduces a JSON text and drops the fields with these paths; `None` if it is not JSON.
     pub fn json(&mut self, json: &[u8], drop: &[String]) -> Option<Vec<u8>> {
-        let edits = walk::edits(self, Cursor::new(json)?, Place::Root, drop)?;
+        let edits = walk::edits(self, Cursor::new(json)?, Place::Root, &paths::readings(drop), "")?;
         Some(apply(json, edits))
     }
 
@@ -79,6 +81,7 @@ impl<'p> Reducer<'p> {
     pub(super) fn edits(&mut self, text: &[u8], mut found: Vec<Edit>) -> Vec<Edit> {
         let seen = Seen::read(text);
         let secrets = seen.secrets().into_iter().chain(self.naming.reserved(text));
+        let secrets = secrets.chain(self.quoted_files(&seen));
         found.extend(secrets.map(|secret| (secret, REMOVED.to_owned())));
         merge(&mut found);
         let secrets = found.len();

@@ -62,12 +62,14 @@ pub struct Prepared {
 pub struct Examined {
     /// The request.
     pub prepared: Prepared,
-    /// The content that leaves without inspection.
+    /// The opaque content that leaves.
     pub uninspected: Uninspected,
     /// How it is billed.
     pub quote: Quote,
     /// What its budgets cover.
     pub coverage: Coverage,
+    /// Whether it was refused for a secret in signed content. [`Naming::having_received`] may clear it.
+    pub has_signed_secret: bool,
 }
 
 /// Like [`examine`], with [`Naming::unkeyed`] and without the details.
@@ -99,8 +101,11 @@ pub fn examine(policy: &Policy, request: &Request<'_>, naming: Naming, planted: 
         uninspected: Uninspected::default(),
         quote: Quote::default(),
         coverage: Coverage::default(),
+        has_signed_secret: false,
     };
-    examined.prepared.accounts = examined.admit(policy, request, naming, planted).map_err(|denial| denial.to_string());
+    let accounts = examined.admit(policy, request, naming, planted);
+    examined.has_signed_secret = accounts == Err(Denial::SecretInSigned);
+    examined.prepared.accounts = accounts.map_err(|denial| denial.to_string());
     examined
 }
 
@@ -131,16 +136,16 @@ impl Examined {
         let accounts = policy.accounts(destination, sender, purpose, request.at).map_err(Denial::Rule)?;
         self.coverage = policy.coverage(destination, sender, purpose, request.at);
         let mut reducer = Reducer::with_naming(rules.trust, naming);
-        let mut payload = reducer.payload(request.payload, rules)?;
+        let mut payload = reducer.payload(request.payload, rules);
         declared.url = url(rules, request.path, &mut reducer)?;
-        check_part(request, &payload)?;
-        // The quote may change the payload, so the hash follows it. Its error waits, so a refusal has the hash too.
+        let refusal = reducer.opened.refusal.take().or(check_part(request, rules, &payload).err());
+        // The quote may change the payload, so the hash follows it. Errors wait, so a refusal has the hash too.
         let quote = Quote::new(declared, rules, request.path, &mut payload, &accounts);
         let evident = if planted.has(Defect::HashesUnreduced) { request.payload } else { &payload };
         declared.hash = *blake3::hash(evident).as_bytes();
         declared.removed = reducer.removed;
         declared.most.bytes = payload.len() as u64;
-        self.quote = quote?;
+        self.quote = refusal.map_or(quote, Err)?;
         self.coverage.headroom = self.quote.headroom;
         self.prepared.adds_usage = self.quote.adds_usage;
         declared.chunks = Sample::of(&payload);

@@ -19,6 +19,8 @@ pub enum Class {
     File,
     /// A key that is meant for the service.
     Credential,
+    /// A header for a third party, which may be such a key.
+    Header,
     /// JSON in a string.
     Arguments,
 }
@@ -47,6 +49,8 @@ pub enum Place {
     DomainSecret,
     Server,
     Resumption,
+    /// An item of OpenRouter's `reasoning_details`.
+    Reasoning,
     /// Outside the vendors' schemas, or without opaque fields.
     Other,
 }
@@ -61,6 +65,8 @@ pub struct Tag {
     pub kind: String,
     /// Whether it has a `signature` that is not empty.
     pub is_signed: bool,
+    /// The value of `name` or `key`, which says what the object's `value` is.
+    pub name: String,
 }
 
 impl Place {
@@ -79,7 +85,9 @@ impl Place {
                 "resumption" | "fallback_credit_token" => Self::Resumption,
                 _ => Self::Other,
             },
-            (Self::Message, "content") => Self::Block(0),
+            (Self::Message, "content" | "thinking_blocks") => Self::Block(0),
+            (Self::Message, "reasoning_details") => Self::Reasoning,
+            (Self::Server, "headers") => Self::Headers,
             (Self::Block(0), "input_audio") => Self::ChatAudio,
             (Self::Block(0), "file") => Self::ChatFile,
             (Self::Block(0), "image_url") => Self::ChatImage,
@@ -118,6 +126,7 @@ impl Place {
             (Self::Part, "encrypted_content") if is("encrypted_content") => Class::Token,
             (Self::Root | Self::Request, "fallback_credit_token" | "encrypted_edit_state") => Class::Token,
             (Self::Resumption, "token") => Class::Token,
+            (Self::Reasoning, "data") if is("reasoning.encrypted") => Class::Token,
 
             (Self::Block(1..) | Self::Part, "data") if is("base64") => Class::File,
             (Self::Item, "result") if is("image_generation_call") => Class::File,
@@ -126,7 +135,8 @@ impl Place {
             (Self::ChatImage, "url") | (Self::Mask, "image_url") => Class::File,
 
             (Self::Tool, "authorization") | (Self::Server, "authorization_token") => Class::Credential,
-            (Self::Headers, _) | (Self::DomainSecret, "value") => Class::Credential,
+            (Self::DomainSecret, "value") => Class::Credential,
+            (Self::Headers, _) => Class::Header,
 
             // The name is enough here, because this class exempts nothing from inspection.
             (_, "arguments") => Class::Arguments,

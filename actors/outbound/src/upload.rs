@@ -7,6 +7,8 @@ use super::denial::Denial;
 use super::edit::shifted;
 use super::multipart;
 use super::opaque::is_binary;
+use super::patterns::is_printable;
+use super::policy::Destination;
 use super::reduction::Reducer;
 use super::request::Request;
 use super::wide::Wide;
@@ -16,7 +18,7 @@ const END_BYTES: usize = 512;
 /// Bounds the comparisons for one part.
 const PARTS_MAX: usize = 10_000;
 
-/// A part that contains text.
+/// A part of an upload.
 #[derive(Clone, Debug)]
 #[non_exhaustive]
 pub struct Part<'r> {
@@ -32,11 +34,15 @@ impl<'r> Part<'r> {
         let upload = upload(request.path)?;
         let mut fields = multipart::parts(request.payload)?.into_iter();
         let file = &request.payload[fields.find(|it| it.field.is_none_or(|name| name == "data"))?.content];
-        if is_binary(file) && Wide::decode(file).is_none() {
-            return None;
-        }
         // Without its zero bytes, ASCII in UTF-16 reads the same wherever it was cut.
         let mut text = file.iter().copied().filter(|byte| *byte != 0);
+        if is_binary(file) && Wide::decode(file).is_none() {
+            // Only the strings at its ends can continue in another part. Random bytes would look like passwords.
+            let mut ends = Vec::from_iter(text.clone().take(END_BYTES).take_while(|byte| is_printable(*byte)));
+            let last = Vec::from_iter(text.rev().take(END_BYTES).take_while(|byte| is_printable(*byte)));
+            ends.extend(b"\n".iter().chain(last.iter().rev()));
+            return Some(Part { upload, ends });
+        }
         let mut ends = Vec::from_iter(text.by_ref().take(END_BYTES));
         let last = Vec::from_iter(text.rev().take(END_BYTES));
         ends.extend(last.iter().rev());
@@ -84,12 +90,13 @@ fn upload(path: &str) -> Option<&str> {
 }
 
 /// Refuses a part that redaction has changed. The service would reject its upload at the end.
-pub(super) fn check_part(request: &Request<'_>, reduced: &[u8]) -> Result<(), Denial> {
+pub(super) fn check_part(request: &Request<'_>, rules: &Destination, reduced: &[u8]) -> Result<(), Denial> {
     fn contents(form: &[u8]) -> Vec<&[u8]> {
         multipart::parts(form).into_iter().flatten().map(|part| &form[part.content]).collect()
     }
-    if upload(request.path).is_some() && contents(request.payload) != contents(reduced) {
-        return Err(Denial::PartRedacted);
+    match upload(request.path) {
+        Some(_) if !rules.drop.is_empty() => Err(Denial::PartUnderDrop),
+        Some(_) if contents(request.payload) != contents(reduced) => Err(Denial::PartRedacted),
+        _ => Ok(()),
     }
-    Ok(())
 }

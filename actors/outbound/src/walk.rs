@@ -1,9 +1,10 @@
 //! Visits every string of a JSON text, duplicate fields and field names included, and collects the edits.
 
+use super::clearance::FINDING_BYTES;
 use super::cursor::{Cursor, Literal};
 use super::edit::Edit;
 use super::paths::{self, Remaining, Step};
-use super::patterns::Seen;
+use super::patterns::{Seen, is_password_field};
 use super::reduction::{REMOVED, Reducer};
 use super::schema::{Class, Place, Tag};
 use std::borrow::Cow;
@@ -11,13 +12,18 @@ use std::cell::OnceCell;
 use std::ops::Range;
 
 /// Bounds the recursion. Deeper strings are still inspected.
-const DEPTH_MAX: usize = 64;
+pub const DEPTH_MAX: usize = 64;
 
 /// The edits that reduce a JSON text; `None` if it is too deep to find the fields to drop.
-pub fn edits(reducer: &mut Reducer<'_>, cursor: Cursor<'_>, place: Place, drop: &[String]) -> Option<Vec<Edit>> {
-    let drop = &paths::readings(drop);
-    let mut walk = Walk { reducer, cursor, drop, remaining: Remaining::default(), edits: Vec::new() };
-    walk.remaining.begin(drop);
+/// If the text is the value of a `form_field`, the paths to `drop` begin with that name.
+pub fn edits(
+    reducer: &mut Reducer<'_>,
+    cursor: Cursor<'_>,
+    place: Place,
+    drop: &[Vec<Step>],
+    form_field: &str,
+) -> Option<Vec<Edit>> {
+    let mut walk = Walk { reducer, cursor, drop, remaining: paths::in_form(drop, form_field), edits: Vec::new() };
     walk.value("", place, 0)?;
     Some(walk.edits)
 }
@@ -35,11 +41,24 @@ impl Walk<'_, '_> {
         match self.cursor.peek() {
             b'[' | b'{' if depth >= DEPTH_MAX => self.drop.is_empty().then(|| self.flat())?,
             b'[' => self.list(field, place, depth)?,
-            b'{' => self.object(place, depth, None)?,
+            b'{' => self.object(field, place, depth, None)?,
             b'"' => self.string(field, Class::Text),
-            _ => self.cursor.skip(|_| {}),
+            _ => self.number(field),
         }
         Some(())
+    }
+
+    /// A password of digits may be written as a number. Its placeholder needs quotes.
+    fn number(&mut self, field: &str) {
+        let start = self.cursor.at;
+        self.cursor.skip(|_| {});
+        let digits = self.cursor.since(start);
+        if digits.len() >= FINDING_BYTES && digits.bytes().all(|it| it.is_ascii_digit()) && is_password_field(field) {
+            let known = vec![(0..digits.len(), REMOVED.to_owned())];
+            for (_, placeholder) in self.reducer.edits(digits.as_bytes(), known) {
+                self.edits.push((start..self.cursor.at, format!("\"{placeholder}\"")));
+            }
+        }
     }
 
     fn string(&mut self, field: &str, class: Class) {
@@ -86,7 +105,7 @@ impl Walk<'_, '_> {
                     continue;
                 }
                 b'"' => self.defer(&mut lines),
-                b'{' if !has_messages => self.object(place, depth + 1, Some(&mut parts))?,
+                b'{' if !has_messages => self.object(field, place, depth + 1, Some(&mut parts))?,
                 _ => self.value(field, place, depth + 1)?,
             }
             kept_end = Some(self.cursor.at);
@@ -136,7 +155,7 @@ impl Walk<'_, '_> {
     }
 
     /// With `parts`, the field `text` is left to the enclosing list.
-    fn object(&mut self, place: Place, depth: usize, mut parts: Option<&mut Vec<usize>>) -> Option<()> {
+    fn object(&mut self, parent: &str, place: Place, depth: usize, mut parts: Option<&mut Vec<usize>>) -> Option<()> {
         self.cursor.at += 1;
         let first = self.cursor;
         let tag = OnceCell::new();
@@ -157,6 +176,11 @@ impl Walk<'_, '_> {
                 self.inspect(&name, "", Class::Text, Vec::new());
                 match (self.cursor.peek(), &mut parts) {
                     (b'"', Some(parts)) if field == "text" => self.defer(parts),
+                    // As in `{"name": "DB_PASSWORD", "value": …}` and `"password": {"value": …}`.
+                    (b'"', _) if field.eq_ignore_ascii_case("value") => {
+                        let tag = tag.get_or_init(|| read_tag(first));
+                        self.string(if tag.name.is_empty() { parent } else { &tag.name }, place.class(field, || tag));
+                    }
                     (b'"', _) => self.string(field, place.class(field, || tag.get_or_init(|| read_tag(first)))),
                     _ => self.value(field, place.child(field), depth + 1)?,
                 }
@@ -188,6 +212,7 @@ fn read_tag(mut cursor: Cursor<'_>) -> Tag {
             ("type", _) if std::mem::replace(&mut has_type, true) => return Tag::default(),
             ("type", b'"') => tag.kind = cursor.string().value.into_owned(),
             ("signature", b'"') => tag.is_signed = !cursor.string().value.is_empty(),
+            ("name" | "Name" | "key" | "Key", b'"') => tag.name = cursor.string().value.into_owned(),
             _ => cursor.skip(|_| {}),
         }
     }

@@ -12,12 +12,14 @@ use edge::outbound::policy::{Policy, Trust};
 use edge::outbound::reduction::Reducer;
 use edge::outbound::reply::{Reply, asks_for_json};
 use edge::outbound::request::{Request, examine};
+use edge::outbound::signed::Witness;
 use libfuzzer_sys::fuzz_target;
 use std::io::{ErrorKind, Read};
 
 fuzz_target!(|bytes: &[u8]| {
     let _ = (Policy::read(&String::from_utf8_lossy(bytes)), contract::codec::decode::<Piece>(bytes));
     bill(bytes);
+    let _ = ["application/json", "text/event-stream"].map(|kind| Witness::new(kind).push(bytes, true));
     compressed(bytes);
     let mut reducer = Reducer::with_naming(Trust::Public, Naming::new(&[0; 32], None, "a", "b"));
     let _ = (reducer.text(b"anna@a.test"), reducer.text(bytes));

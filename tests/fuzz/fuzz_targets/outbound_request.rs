@@ -1,4 +1,4 @@
-//! The body of an outbound request: forms, JSON and base64. Without a finding, it leaves byte for byte.
+//! The body of an outbound request: forms, JSON, base64 and compressed files. Without a finding, it leaves byte for byte.
 #![no_main]
 
 use edge::outbound::policy::Policy;
@@ -11,7 +11,11 @@ static POLICY: LazyLock<Policy> = LazyLock::new(|| {
     Policy::read("version = 1\ndestinations.up = { url = 'http://up.test', trust = 'contracted' }").unwrap()
 });
 /// Lead the input to each decoder. It replaces the `$`.
-const FRAMES: [&str; 5] = [
+const FRAMES: [&str; 9] = [
+    "%PDF-1.4 obj stream\n$",
+    "%PDF-1.4 obj /ASCII85Decode stream\n$",
+    "PK\x03\x04$",
+    "\0iTXt$",
     "$",
     "--b\r\n$\r\n--b--",
     r#"{"messages":[{"content":[{"type":"thinking",$}]}]}"#,

@@ -30,10 +30,10 @@ def encoded(data: bytes) -> str:
 
 
 SECRET, ADDRESS, SIGNING_KEY = new_secret(), "anna@mail.test", secrets.token_bytes()
-# In all signed and binary content, so that a gateway that treated it as text would change it.
+# In all signed content, so that a gateway that treated it as text would change it.
 BAIT = f" bob@mail.test {new_secret()} "
 PNG, PDF, MP3 = (
-    magic + random.randbytes(20_000) + BAIT.encode() + random.randbytes(20_000)
+    magic + random.randbytes(40_000)
     for magic in (b"\x89PNG\r\n\x1a\n", b"%PDF-1.7\n", b"ID3\x04\0")
 )
 ENCRYPTED = encoded(random.randbytes(300) + BAIT.encode())

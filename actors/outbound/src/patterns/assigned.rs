@@ -30,6 +30,9 @@ pattern! {
         | \xE2[\x80\x94] | \xE3\x80 | \xEF\xBC"
 }
 
+/// For [`compile`](super::compile).
+pub static PATTERNS: [&super::Pattern; 4] = [&BINDING, &JUXTAPOSITION, &OPENING, &DELIMITER];
+
 /// A value in a text.
 pub struct Value {
     /// Without quotes and trailing punctuation, and cut off at [`REACH`].
@@ -91,6 +94,15 @@ pub fn value(text: &[u8], name: &Range<usize>, strength: Strength) -> Option<Ran
     let link = bound.or_else(|| JUXTAPOSITION.find(rest))?.as_bytes();
     let value = Value::read(text, name.end + link.len());
     let word = &text[value.range.clone()];
+    // Only the syntax of the shell or a quote shows that so short a word is a literal.
+    let is_shell = link == b"=" && !text[name.clone()].iter().any(u8::is_ascii_lowercase);
+    if strength == Strength::Strong
+        && bound.is_some()
+        && (is_shell || value.quote.is_some())
+        && shape::is_short_password(word)
+    {
+        return Some(value.whole(text));
+    }
     if word.len() < if strength == Strength::Weak { 16 } else { 6 } || word[0] == b' ' {
         return None;
     }

@@ -1,7 +1,7 @@
 //! Finds the names that suggest a secret, in any spelling: `x-api-key`, `dbPassword`, `PGPASSWORD`.
 
 use super::scan::{BASE64, NAME, head};
-use super::{assigned, nearby::Nearby, shape};
+use super::{Proof, assigned, nearby::Nearby, shape};
 use std::ops::Range;
 
 /// The length of the longest name.
@@ -57,15 +57,18 @@ pattern! {
             | version | fingerprint | hash
             | digest | sha\d* | prefix | algorithm | format | error | at | address | identifier ) $
         | (?: pub | public | publishable | cache | idempotency | foreign | partition | sort | row | object | s3 | host
-            | socket | site | gpg | mon | hot | recv ) _? key
+            | font | socket | site | gpg | mon | hot | recv ) _? key
         | (?: page | next | continuation | pagination | sync | cancel | idempotency ) _? token
         | ^ (?: old_?pwd | (?: is | has ) _ )"
 }
 
-/// How much a name says, if anything.
-pub fn strength(name: &[u8]) -> Option<Strength> {
+/// For [`compile`](super::compile).
+pub static PATTERNS: [&super::Pattern; 6] = [&STEM, &STRONG, &LIKELY, &WEAK, &ACCOUNT, &HARMLESS];
+
+/// Writes the end of a name in snake case.
+fn snake_case<'s>(name: &[u8], snake: &'s mut [u8; 2 * LONGEST]) -> &'s [u8] {
     let name = &name[name.len().saturating_sub(LONGEST)..];
-    let mut snake = [b'_'; 2 * LONGEST];
+    snake.fill(b'_');
     let mut length = 0;
     let mut previous = 0_u8;
     for byte in name {
@@ -76,7 +79,18 @@ pub fn strength(name: &[u8]) -> Option<Strength> {
         length += 1;
         previous = *byte;
     }
-    let snake = &snake[..length];
+    &snake[..length]
+}
+
+/// Whether a name says that its value is no secret.
+pub fn is_harmless(name: &[u8]) -> bool {
+    HARMLESS.is_match(snake_case(name, &mut [0; 2 * LONGEST]))
+}
+
+/// How much a name says, if anything.
+pub fn strength(name: &[u8]) -> Option<Strength> {
+    let mut buffer = [0; 2 * LONGEST];
+    let snake = snake_case(name, &mut buffer);
     let strength = match snake {
         // Vault's name for the password of a role.
         _ if snake.ends_with(b"secret_id") => return Some(Strength::Weak),
@@ -92,7 +106,7 @@ pub fn strength(name: &[u8]) -> Option<Strength> {
 }
 
 /// Finds the values that belong to names.
-pub fn find(text: &[u8], found: &mut Vec<Range<usize>>) {
+pub fn find(text: &[u8], proof: Proof, found: &mut Vec<Range<usize>>) {
     let mut at = 0;
     let mut nearby = Nearby::new(text);
     while let Some(stem) = STEM.find_at(text, at) {
@@ -105,13 +119,16 @@ pub fn find(text: &[u8], found: &mut Vec<Range<usize>>) {
         }
         let strength = if is_latin { strength(&text[qualified(text, &name)]) } else { Some(Strength::Likely) };
         let Some(strength) = strength else { continue };
-        if is_chance(text, &name) {
+        let has_word = || text[name.clone()].windows(4).any(|it| it.iter().all(u8::is_ascii_alphabetic));
+        if is_chance(text, &name) || (proof != Proof::Any && (strength < Strength::Likely || !has_word())) {
             continue;
         }
         let value = (strength > Strength::Account).then(|| assigned::value(text, &name, strength)).flatten();
         at = value.as_ref().map_or(at, |value| value.end);
         found.extend(value);
-        nearby.search(&(name.start..at), strength, found);
+        if proof == Proof::Any {
+            nearby.search(&(name.start..at), strength, found);
+        }
     }
 }
 

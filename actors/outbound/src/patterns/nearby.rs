@@ -40,6 +40,10 @@ pattern! {
 }
 pattern!(HEADING = r#"^ [\w\s,;|"()\x80-\xFF-]+ $"#);
 
+/// For [`compile`](super::compile).
+pub static PATTERNS: [&super::Pattern; 6] =
+    [&PUBLIC_LABEL, &PUBLIC_VALUE, &CONTINUATION, &SINGLE_WORD, &LABEL, &HEADING];
+
 /// Remembers how far the text has been searched, so that a line with many names is read only once per strength.
 pub struct Nearby<'t> {
     text: &'t [u8],

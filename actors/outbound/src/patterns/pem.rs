@@ -18,6 +18,9 @@ pattern! {
             | b3BlbnNzaC1rZXktdjE )"
 }
 
+/// For [`compile`](super::compile).
+pub static PATTERNS: [&super::Pattern; 3] = [&MARKER, &PRIVATE, &MAGIC];
+
 /// Finds private keys. `runs` are the long runs of token characters.
 pub fn find(text: &[u8], runs: &[Range<usize>], found: &mut Vec<Range<usize>>) {
     let mut markers = MARKER.find_iter(text).peekable();

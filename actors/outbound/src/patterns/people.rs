@@ -14,6 +14,9 @@ pattern! {
     DATE = r"^ \d{4,} (?: - [01]\d - [0-3]\d (?: \D | $ ) | \. \d )"
 }
 
+/// For [`compile`](super::compile).
+pub static PATTERNS: [&super::Pattern; 1] = [&DATE];
+
 /// Finds addresses, in order and without overlap.
 pub fn find(text: &[u8]) -> Vec<Range<usize>> {
     let mut found = Vec::new();

@@ -34,6 +34,9 @@ pattern! {
     PORT = r"^ (?: \d{1,5} | \$? \{ \w* \} | \$ [A-Z_]+ ) [/,] | ^ [0-9a-f:]* \]"
 }
 
+/// For [`compile`](super::compile).
+pub static PATTERNS: [&super::Pattern; 5] = [&RECORDS, &OPTION, &COMMAND, &HOST, &PORT];
+
 pub fn find(text: &[u8], found: &mut Vec<Range<usize>>) {
     in_urls(text, found);
     in_commands(text, found);

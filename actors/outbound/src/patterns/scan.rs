@@ -10,9 +10,14 @@ pub static EITHER_BASE64: Class = Class::alphanumeric_and(b"+/_-");
 pub static TOKEN: Class = Class::alphanumeric_and(b"+/_-.~");
 /// The usual alphabet of password generators.
 pub static PASSWORD: Class = Class::alphanumeric_and(b"!@#$%^&*-_+=?~");
-pub static PRINTABLE: Class = Class::alphanumeric_and(b" \t\r\n!\"#$%&'()*+,-./:;<=>?@[\\]^_`{|}~");
+/// Text in ASCII, with the escape character of terminal colours.
+pub static PRINTABLE: Class = Class::alphanumeric_and(SIGNS);
+/// Text in UTF-8.
+pub static TEXT: Class = Class::alphanumeric_and(SIGNS).and_non_ascii();
 /// Everything but white space, control characters and quotes.
 pub static WORD: Class = Class::alphanumeric_and(b"!#$%&()*+,-./:;<=>?@[\\]^_{|}~").and_non_ascii();
+
+const SIGNS: &[u8] = b" \t\r\n\x1b!\"#$%&'()*+,-./:;<=>?@[\\]^_`{|}~";
 
 /// How far a rule looks along a line.
 pub const REACH: usize = 160;

@@ -69,6 +69,23 @@ pattern! {
       | ^ [A-Z_]+ _ [A-Z_]+ $ | \{\} | %s | ^ - | ^ \w+ (?: \. \w+ )+ $"
 }
 pattern! {
+    /// A word that is a dummy as a whole. `monkey` and `mysecret` only contain one, and people do choose them.
+    DUMMY_WORD = r"^ (?: your | the | some | new | old | api | access | private | client | current | db | user | no | not )*
+        (?: pass (?: word | wort | wd | phrase | code )? | pwd | secret | token | key | auth | cred (?: ential )? | change (?: me | it )
+          | example | placeholder | redacted | removed | hidden | masked | filtered | sensitive | dummy | fake | sample
+          | test (?: ing )? | foo (?: bar )? | value | string | required | optional | default | undefined | unknown | invalid
+          | missing | (?: en | dis ) abled | boolean | replace (?: me )? | wrong | empty | here | s
+          | auth (?: or | entic ) [a-z]* )+ $"
+}
+pattern! {
+    /// Four or five characters that are no expression.
+    SHORT_PASSWORD = r"^ [[:alnum:]] [[:alnum:]!@\#%&*]{3,4} $"
+}
+pattern! {
+    /// A whole value that refers to a variable, or stands in for a value.
+    VARIABLE = r"^ (?: \$ \{ [^}]* \} | \$ [A-Z_]+ | \{\{ .* \}\} | < [\w.|-]* > | \[ [\w-]* \] | ) $"
+}
+pattern! {
     /// Calls, indexing, paths, generics and operators on identifiers.
     EXPRESSION = r"
         :: [\w<{*] | -> [a-z_] | \(\) | \[\] | \.\. | (?: [a-z]{3} | \d\d | [A-Z]{4} ) !? [(\[<{]
@@ -97,6 +114,21 @@ pattern! {
         | ^ (?: pass | secret | new | old ) [a-zA-Z]* \d $"
 }
 pattern!(PHRASE = r"^ (?: [A-Za-z] [a-z]{3,} \d? - ){3,} [[:alnum:]]+ $");
+
+/// For [`compile`](super::compile).
+pub static PATTERNS: [&super::Pattern; 11] = [
+    &REFERENCE,
+    &DUMMY,
+    &DUMMY_WORD,
+    &SHORT_PASSWORD,
+    &VARIABLE,
+    &EXPRESSION,
+    &HEX,
+    &CONSTANT,
+    &CHOSEN,
+    &TECHNICAL,
+    &PHRASE,
+];
 
 pub fn has_both_cases(text: &[u8]) -> bool {
     text.iter().any(u8::is_ascii_uppercase) && text.iter().any(u8::is_ascii_lowercase)
@@ -209,7 +241,18 @@ pub fn is_literal_secret(text: &[u8]) -> bool {
     }
     is_random(text)
         || !DUMMY.is_match(text)
+        || (text.iter().all(u8::is_ascii_lowercase) && !DUMMY_WORD.is_match(text))
         || (has_digit(text) && text.iter().any(u8::is_ascii_lowercase) && !EXPRESSION.is_match(text))
+}
+
+/// Whether a word is too short for [`is_literal_secret`], but still looks like a password or a PIN.
+pub fn is_short_password(text: &[u8]) -> bool {
+    (4..6).contains(&text.len()) && has_digit(text) && SHORT_PASSWORD.is_match(text) && !TECHNICAL.is_match(text)
+}
+
+/// Whether a value is nothing but the name of a variable.
+pub fn is_variable(text: &[u8]) -> bool {
+    VARIABLE.is_match(text)
 }
 
 /// Whether a word looks like a password that a person chose to satisfy the usual rules, such as `Summer2024!`.

@@ -1,5 +1,7 @@
 //! Which parts of a request are inspected, and which leave byte for byte or not at all.
 
+mod clearance;
+
 use data_encoding::BASE64;
 use outbound::placeholder::Naming;
 use outbound::policy::Policy;
@@ -53,7 +55,7 @@ fn named(naming: Naming, rules: &str, payload: impl AsRef<[u8]>) -> Examined {
 }
 
 fn left(payload: &str) -> String {
-    String::from_utf8(under("", payload).prepared.payload).unwrap()
+    String::from_utf8(under(CONTRACTED, payload).prepared.payload).unwrap()
 }
 
 fn key() -> String {
@@ -74,9 +76,12 @@ fn form(field: &str, file: &[u8]) -> Vec<u8> {
 fn opaque_fields_pass_or_are_refused_and_lookalikes_are_inspected() {
     for line in OPAQUE.lines() {
         let [kind, path, object] = Vec::from_iter(line.split(' '))[..] else { panic!("{line}") };
-        let content = if kind == "encoded" { BASE64.encode(format!("\0 {} ", key()).as_bytes()) } else { key() };
-        let (object, allowed) = (object.replace('$', &content), format!("uninspected = ['{kind}']"));
-        let request = nested(path, &object);
+        let encode = |word: &str| BASE64.encode(format!("\0 {word} ").as_bytes());
+        let [clean, secret] =
+            if kind == "encoded" { [encode("harmless"), encode(&key())] } else { ["c2ln".into(), key()] };
+        let content = if kind == "credentials" { &secret } else { &clean };
+        let allowed = format!("uninspected = ['{kind}']");
+        let request = nested(path, &object.replace('$', content));
         let batch_file = form("", format!("{{\"body\":{request}}}\n{{}}\n").as_bytes());
         for payload in [request.as_bytes(), nested("requests.params", &request).as_bytes(), &batch_file] {
             let passed = under(&allowed, payload);
@@ -85,6 +90,9 @@ fn opaque_fields_pass_or_are_refused_and_lookalikes_are_inspected() {
             assert!(refused.accounts.unwrap_err().contains(kind) && refused.payload.is_empty(), "{line}");
         }
         assert_eq!(left(&request) == request, kind != "credentials", "{line}");
+        let object = object.replace('$', &secret);
+        let request = nested(path, &object);
+        assert_eq!(under(&allowed, &request).prepared.accounts.is_ok(), kind == "credentials", "{line}");
         for own in [
             nested("metadata", &request),
             nested("messages.content.input", &object),
@@ -128,7 +136,7 @@ fn an_attached_text_file_is_redacted_and_encoded_again() {
 #[test]
 fn an_upload_keeps_its_binary_files_and_loses_its_secrets() {
     for start in [&b"PK\x03\x04\0"[..], b"%PDF-1.4", b"\xff\x01\r\n--cutlery"] {
-        let file = [start, b" anna@a.test"].concat();
+        let file = [start, b" harmless"].concat();
         let passed = under(CONTRACTED, form(&key(), &file));
         assert_eq!(passed.prepared.payload, form("[removed]", &file));
         assert_eq!([passed.uninspected.parts, passed.uninspected.bytes], [1, file.len() as u64]);

@@ -45,6 +45,30 @@ fn secrets_are_removed_in_each_form_and_harmless_forms_stay() {
 }
 
 #[test]
+fn a_key_of_a_known_shape_needs_no_name() {
+    let shapes = "xsk-proj-«url:80» LTAI«alnum:20» AKCp«alnum:69» ABSK«base64:120» ops_eyJ«base64:260» fm2_«base64:120» \
+        «alnum:52»JQQJ99«alnum:26» «alnum:3»8Q~«alnum:34» M«alnum:25».«alnum:6».«alnum:38» «hex:32»-us14 cio«alnum:32» \
+        pat«alnum:14».«hex:64» «alnum:14».atlasv1.«alnum:67» sl.«url:140» 1//0«url:60» sha256~«url:43» pul-«hex:40» \
+        pscale_pw_«url:43» squ_«hex:40» dt0c01.«upper:24».«upper:64» glagent-«url:50» oy2«lower:43»";
+    for shape in shapes.split(' ') {
+        let kept = if shape.starts_with('x') { "x" } else { "" };
+        assert_eq!(left(&filled(&format!("see {shape} there"))), format!("see {kept}[removed] there"), "{shape}");
+    }
+}
+
+#[test]
+fn a_weak_password_is_found_where_it_is_assigned() {
+    for form in ["DB_PASSWORD=$", "password = \"$\"", "{'password': '$'}"] {
+        for password in ["mysecret", "monkeys", "abc12", "4711"] {
+            assert_eq!(left(&form.replace('$', password)), form.replace('$', "[removed]"));
+        }
+        for dummy in ["password", "yourpassword", "changeme", "disabled", "true", "utf8"] {
+            assert_eq!(left(&form.replace('$', dummy)), form.replace('$', dummy));
+        }
+    }
+}
+
+#[test]
 fn the_syntax_around_a_secret_stays() {
     for template in [
         "connect(password=\"«alnum»\", port=5432)",

@@ -128,7 +128,8 @@ fn what_is_harmless_leaves_byte_for_byte() {
         &format!(r#"{{"image":"{image}/AIza{image}"}}"#),
         "",
     ] {
-        assert!(left("any", harmless) == harmless, "{harmless:.100}");
+        assert!(left("own", &format!("[{harmless:?}]")) == format!("[{harmless:?}]"), "{harmless:.100}");
+        assert!(harmless.contains(&image) || left("any", harmless) == harmless, "{harmless:.100}");
     }
 }
 
@@ -195,6 +196,8 @@ fn a_part_of_an_upload_leaves_unchanged_or_not_at_all() {
     };
     part("harmless").unwrap();
     assert!(part("anna@a.test").unwrap_err().contains("/v1/files"));
+    let form = b"--b\r\nContent-Disposition: form-data; name=data\r\n\r\n1,\"user\":2}\r\n--b--";
+    assert!(under(POLICY, "own", "/v1/uploads/u/parts", form).accounts.unwrap_err().contains("drops JSON fields"));
 }
 
 #[test]
@@ -245,8 +248,10 @@ fn a_stream_reports_its_tokens_without_its_sender_noticing() {
 fn the_longest_evidence_fits_a_record() {
     let long = "x".repeat(5_000);
     let policy = Policy::read(&format!("version = 1\ndestinations.{long:.100}.url = 'http://a'")).unwrap();
-    let (path, payload) =
-        (&format!("/{long:.1015}"), json!({ "model": long, "a": BASE64.encode(&noise(1, 90_000)) }).to_string());
+    let (path, payload) = (
+        &format!("/{long:.1015}"),
+        json!({ "model": long, "a": data_encoding::HEXLOWER.encode(&noise(1, 60_000)) }).to_string(),
+    );
     let request = Request {
         destination: &long,
         sender: &long,
