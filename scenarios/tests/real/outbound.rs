@@ -1,5 +1,6 @@
 //! The outbound gateway on real sockets. The test plays the clients and, with TLS, the destination.
 
+mod guard;
 mod restoring;
 mod spending;
 

@@ -13,7 +13,7 @@ use std::time::Duration;
 use stormproof::hosted::Result;
 use stormproof_node::node::Catalog;
 
-const POLICY: &str = "version = 1\n[destinations.vendor]\nurl = \"http://vendor-0:80\"\ntrust = \"own\"\n";
+const POLICY: &str = "version = 1\nopen = true\n[destinations.vendor]\nurl = \"http://vendor-0:80\"\ntrust = \"own\"\n";
 const CLUSTER: &str = include_str!("../../../actors/src/outbound/real/cluster.toml");
 const TIMEOUT: Duration = Duration::from_secs(5);
 const PAUSE: Duration = Duration::from_millis(300);

@@ -1,12 +1,15 @@
 //! The way of one HTTP request: read it whole, apply the policy, wait for the permit, send it, stream the reply back.
 
+use super::admission;
 use super::coding::{Arrived, Decoder};
 use super::headers::{self, ID};
 use super::now;
 use super::permits::{NoPermit, Permit, Permits};
 use super::proxy::{Connector, with_tls};
-use super::reply_body::{Call, ReplyBody, Stage};
+use super::query_key::QueryKey;
+use super::reply_body::{Call, Notary, ReplyBody, Stage};
 use super::vault::{Owner, Vault};
+use host::owner::User;
 use http_body_util::{BodyExt, Either, Full};
 use hyper::body::{Body, Bytes, Incoming};
 use hyper::header::{self, HeaderValue};
@@ -22,11 +25,13 @@ use outbound::policy::Policy;
 use outbound::reduction::Reducer;
 use outbound::reply::{Reply, asks_for_json};
 use outbound::request::{self, Examined, examine};
+use outbound::signed::Witness;
 use outbound::upload::Part;
 use std::collections::BTreeMap;
 use std::error::Error;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
+use tokio::net::TcpStream;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore, watch};
 
 /// The longest payload.
@@ -41,6 +46,9 @@ const PAYLOAD_TIMEOUT: Duration = Duration::from_secs(120);
 const IDLE: Duration = Duration::from_secs(4);
 /// The pause that a client is asked to make while its budget is reserved.
 const RETRY_AFTER_SECONDS: u16 = 5;
+/// The methods that pass.
+const METHODS: [Method; 7] =
+    [Method::GET, Method::HEAD, Method::POST, Method::PUT, Method::PATCH, Method::DELETE, Method::OPTIONS];
 
 type Answer = Response<Either<Full<Bytes>, ReplyBody>>;
 
@@ -49,16 +57,27 @@ pub(super) struct Gateway {
     permits: Arc<Permits>,
     client: Client<HttpsConnector<Connector>, Full<Bytes>>,
     room: Arc<Semaphore>,
-    pub(super) vault: Vault,
+    pub(super) vault: Arc<Vault>,
 }
 
 /// How the values of one request are replaced and restored.
 struct Replacement {
     owner: Owner,
+    /// The owner of the secrets that the destination writes.
+    destination: Owner,
     naming: Naming,
     earlier: Arc<Values>,
     placeholders: BTreeMap<String, String>,
     is_structured: bool,
+}
+
+/// Lets the HTTP client send a payload without a copy.
+struct Shared(contract::Blob);
+
+impl AsRef<[u8]> for Shared {
+    fn as_ref(&self) -> &[u8] {
+        &self.0
+    }
 }
 
 /// A reply of the gateway's own.
@@ -123,20 +142,28 @@ impl Gateway {
             .pool_timer(TokioTimer::new())
             .pool_idle_timeout(IDLE)
             .build(with_tls(tcp)?);
-        Ok(Gateway { policy, permits, client, vault, room: Arc::new(Semaphore::new(ROOM_BYTES)) })
+        outbound::reduction::compile_patterns();
+        Ok(Gateway { policy, permits, client, vault: Arc::new(vault), room: Arc::new(Semaphore::new(ROOM_BYTES)) })
     }
 
-    pub(super) async fn respond(&self, request: Request<Incoming>) -> Answer {
-        self.pass(request).await.unwrap_or_else(Rejection::answer)
+    /// The user behind a connection. Finding it takes milliseconds, so it is done only if the policy asks for it.
+    pub(super) async fn user(&self, stream: &TcpStream) -> User {
+        let is_needed = admission::needs_user(&self.policy.borrow());
+        if is_needed { host::owner::user(stream, Some(self.vault.folder())).await } else { User::Unknown }
     }
 
-    async fn pass(&self, request: Request<Incoming>) -> Result<Answer, Rejection> {
-        let (head, body) = request.into_parts();
+    pub(super) async fn respond(&self, request: Request<Incoming>, user: User) -> Answer {
+        self.pass(request, user).await.unwrap_or_else(Rejection::answer)
+    }
+
+    async fn pass(&self, request: Request<Incoming>, user: User) -> Result<Answer, Rejection> {
+        let (mut head, body) = request.into_parts();
+        let query_key = QueryKey::take(&mut head);
         let policy = Arc::clone(&self.policy.borrow());
         // Reading would invite the body (RFC 9110, 10.1.1). Other clients are already sending, and an early close
         // could keep them from seeing the reply.
         if head.headers.contains_key(header::EXPECT) {
-            screen(&head)?;
+            screen(&policy, user, &head)?;
             headers::identify(&policy, &head.headers)?;
             if body.size_hint().lower() > PAYLOAD_BYTES as u64 {
                 return Err(too_long());
@@ -144,19 +171,22 @@ impl Gateway {
         }
         let late = Rejection::new(StatusCode::REQUEST_TIMEOUT, "the payload did not arrive in time");
         let (payload, room) = tokio::time::timeout(PAYLOAD_TIMEOUT, self.read(body)).await.map_err(|_| late)??;
+        screen(&policy, user, &head)?;
         let (examined, replacement) = apply(&policy, &self.vault, &head, &payload)?;
         drop(payload);
         let prepared = &examined.prepared;
         let mut outgoing = Request::new(());
         if prepared.accounts.is_ok() {
-            let unusable =
-                |error| Rejection::new(StatusCode::BAD_REQUEST, format!("the address is not valid: {error}"));
-            *outgoing.uri_mut() = prepared.declaration.url.parse().map_err(unusable)?;
             *outgoing.headers_mut() = headers::outgoing(
                 replacement.naming.clone(),
                 &policy.destinations[&*prepared.declaration.destination],
                 &head.headers,
             );
+            let url = &prepared.declaration.url;
+            let url = query_key.map_or_else(|| url.clone(), |key| key.put_back(url, outgoing.headers_mut()));
+            let unusable =
+                |error| Rejection::new(StatusCode::BAD_REQUEST, format!("the address is not valid: {error}"));
+            *outgoing.uri_mut() = url.parse().map_err(unusable)?;
             // Restoring moves the offsets of a file, so the client gets all of it (RFC 9110, 14.2).
             if !replacement.earlier.is_empty() {
                 outgoing.headers_mut().remove(header::RANGE);
@@ -208,14 +238,14 @@ impl Gateway {
         quote: Quote,
         room: OwnedSemaphorePermit,
     ) -> Result<Answer, Rejection> {
-        let Replacement { owner, earlier, placeholders, is_structured, .. } = replacement;
+        let Replacement { owner, destination, earlier, placeholders, is_structured, .. } = replacement;
         if quote.is_stored() && !placeholders.is_empty() {
             tokio::task::block_in_place(|| self.vault.keep(owner, &placeholders, now()))
                 .map_err(|error| vault_write_failed(&error))?;
         } else if let Err(error) = self.vault.remember(owner, &placeholders, now()) {
             tracing::warn!("some values will be restored in this reply only: {error}");
         }
-        let outgoing = outgoing.map(|()| Full::from(permit.payload.to_vec()));
+        let outgoing = outgoing.map(|()| Full::new(Bytes::from_owner(Shared(permit.payload.clone()))));
         let mut call = Call { permit, stage: Stage::Waiting(quote.clone().into()), began: Instant::now(), _room: room };
         let (mut head, body) = match self.client.request(outgoing).await {
             Ok(answer) => answer.into_parts(),
@@ -229,6 +259,7 @@ impl Gateway {
             }
         };
         let content_type = headers::text(&head.headers, "content-type").unwrap_or_default();
+        let notary = Notary { witness: Witness::new(content_type), vault: Arc::clone(&self.vault), destination };
         let reply = Reply::quoted(quote, head.status.as_u16(), content_type, placeholders);
         let reply = reply.remembering(earlier).structured(is_structured);
         let encodings = head.headers.get_all(header::CONTENT_ENCODING);
@@ -243,6 +274,8 @@ impl Gateway {
         }
         // The client would follow it and send the unreduced payload there by itself.
         if let Some(location) = headers::text(&head.headers, "location").filter(|_| head.status.is_redirection()) {
+            // Its query may repeat the gateway's key.
+            let location = location.split('?').next().unwrap_or_default();
             let why = format!("the destination redirects to {location}: put that address into the policy");
             return Err(Rejection { status: StatusCode::BAD_GATEWAY, message: why });
         }
@@ -256,7 +289,7 @@ impl Gateway {
             head.headers.remove(header::CONTENT_LENGTH);
         }
         head.version = Default::default();
-        Ok(Response::from_parts(head, Either::Right(ReplyBody::new(body, decoder, call))))
+        Ok(Response::from_parts(head, Either::Right(ReplyBody::new(body, decoder, call, notary))))
     }
 }
 
@@ -273,11 +306,16 @@ fn vault_write_failed(error: &std::io::Error) -> Rejection {
     Rejection::new(StatusCode::SERVICE_UNAVAILABLE, format!("the folder `placeholders` cannot be written: {error}"))
 }
 
-/// Rejects what no policy allows.
-fn screen(head: &Parts) -> Result<(), Rejection> {
+/// Rejects a client that is not admitted, and what no policy allows.
+fn screen(policy: &Policy, user: User, head: &Parts) -> Result<(), Rejection> {
+    admission::admit(policy, user, head)?;
     // Any web page could otherwise use a gateway on localhost, with its keys and budgets.
     if head.headers.contains_key(header::ORIGIN) || head.headers.contains_key("sec-fetch-site") {
         return Err(Rejection::new(StatusCode::FORBIDDEN, "the gateway does not serve web browsers"));
+    }
+    // TRACE would return the gateway's key, and the name of any other method leaves unread.
+    if !METHODS.contains(&head.method) {
+        return Err(Rejection::new(StatusCode::METHOD_NOT_ALLOWED, format!("use one of the methods {METHODS:?}")));
     }
     if head.headers.get_all(header::CONTENT_ENCODING).iter().any(|encoding| encoding != "identity") {
         let why = "a compressed payload cannot be inspected: switch off the client's compression";
@@ -288,7 +326,6 @@ fn screen(head: &Parts) -> Result<(), Rejection> {
 
 /// Applies the policy. The first part of the path is the destination.
 fn apply(policy: &Policy, vault: &Vault, head: &Parts, payload: &[u8]) -> Result<(Examined, Replacement), Rejection> {
-    screen(head)?;
     let (sender, purpose) = &headers::identify(policy, &head.headers)?;
     let target = head.uri.path_and_query().map_or("", |target| target.as_str()).trim_start_matches('/');
     let (destination, path) = target.split_at(target.find(['/', '?']).unwrap_or(target.len()));
@@ -296,12 +333,19 @@ fn apply(policy: &Policy, vault: &Vault, head: &Parts, payload: &[u8]) -> Result
         request::Request { destination, sender, purpose, method: head.method.as_str(), path, payload, at: now() };
     let names = [destination.as_bytes(), sender.as_bytes()];
     let owner = vault.owner(names.into_iter().chain(headers::credentials(&head.headers)));
-    let earlier = vault.recall(owner, request.at).map_err(|error| {
+    let unreadable = |error| {
         Rejection::new(StatusCode::SERVICE_UNAVAILABLE, format!("the folder `placeholders` cannot be read: {error}"))
-    })?;
+    };
+    let earlier = vault.recall(owner, request.at).map_err(unreadable)?;
     let naming = Naming::new(&vault.key, policy.salt.as_deref(), destination, sender).remembering(Arc::clone(&earlier));
+    let destination = vault.destination(policy.destinations.get(destination).map_or("/", |rules| &rules.url.0));
     let prepare = || {
         let mut examined = examine(policy, &request, naming.clone(), Default::default());
+        // Few requests need these, so they are not cached.
+        if examined.has_signed_secret {
+            let received = vault.marks(destination, request.at).map_err(unreadable)?;
+            examined = examine(policy, &request, naming.clone().having_received(received), Default::default());
+        }
         if examined.prepared.accounts.is_ok()
             && let Some(part) = Part::of(&request)
         {
@@ -313,7 +357,8 @@ fn apply(policy: &Policy, vault: &Vault, head: &Parts, payload: &[u8]) -> Result
             }
         }
         let placeholders = std::mem::take(&mut examined.prepared.placeholders);
-        Ok((examined, Replacement { owner, naming, earlier, placeholders, is_structured: asks_for_json(payload) }))
+        let is_structured = asks_for_json(payload);
+        Ok((examined, Replacement { owner, destination, naming, earlier, placeholders, is_structured }))
     };
     if payload.len() > INLINE_BYTES { tokio::task::block_in_place(prepare) } else { prepare() }
 }

@@ -6,6 +6,7 @@
 //!                      +--HTTPS--> destination ---outcome
 //! ```
 
+mod admission;
 mod check;
 mod cluster_file;
 mod coding;
@@ -16,6 +17,7 @@ mod missing;
 mod page;
 mod permits;
 mod proxy;
+mod query_key;
 mod reply_body;
 mod report;
 mod serve;

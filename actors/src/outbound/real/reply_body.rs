@@ -1,14 +1,18 @@
 //! A request that has left, and its reply on the way to the client. The charge is reported however they end.
 
 use super::coding::{Arrived, Decoder};
+use super::now;
 use super::permits::Permit;
+use super::vault::{Owner, Vault};
 use hyper::body::{Body, Bytes, Frame, Incoming};
 use outbound::billing::Quote;
 use outbound::message::{Outcome, Refusal};
 use outbound::reply::Reply;
+use outbound::signed::Witness;
 use std::future::poll_fn;
 use std::io::{self, ErrorKind};
 use std::pin::Pin;
+use std::sync::Arc;
 use std::task::{Context, Poll, ready};
 use std::time::{Duration, Instant};
 use tokio::sync::OwnedSemaphorePermit;
@@ -44,7 +48,26 @@ impl Drop for Call {
     }
 }
 
+/// Stores the secrets that a destination writes into signed content, so that clients may send them back.
+pub(super) struct Notary {
+    pub witness: Witness,
+    pub vault: Arc<Vault>,
+    pub destination: Owner,
+}
+
+impl Notary {
+    fn read(&mut self, bytes: &[u8], is_last: bool) {
+        let marks = self.witness.push(bytes, is_last);
+        if !marks.is_empty()
+            && let Err(error) = tokio::task::block_in_place(|| self.vault.add_marks(self.destination, &marks, now()))
+        {
+            tracing::warn!("the signed content of a reply will be refused if its client sends it back: {error}");
+        }
+    }
+}
+
 struct Reading {
+    notary: Notary,
     body: Incoming,
     decoder: Decoder,
     call: Call,
@@ -69,6 +92,7 @@ impl Reading {
         };
         // A reply of known length is not polled again after its last byte.
         self.has_ended = bytes.is_empty() || matches!(self.decoder, Decoder::Identity(Arrived { has_ended: true, .. }));
+        self.notary.read(&bytes, self.has_ended);
         let mut passed = reply.push(&bytes);
         if self.has_ended {
             passed.extend(reply.finish());
@@ -96,8 +120,8 @@ impl Reading {
 pub(super) struct ReplyBody(Option<Reading>);
 
 impl ReplyBody {
-    pub fn new(body: Incoming, decoder: Decoder, call: Call) -> ReplyBody {
-        ReplyBody(Some(Reading { body, decoder, call, has_ended: false }))
+    pub fn new(body: Incoming, decoder: Decoder, call: Call, notary: Notary) -> ReplyBody {
+        ReplyBody(Some(Reading { notary, body, decoder, call, has_ended: false }))
     }
 }
 

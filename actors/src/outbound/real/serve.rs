@@ -6,7 +6,7 @@ use super::permits::Permits;
 use super::proxy::Connector;
 use super::vault::Vault;
 use super::write_timeout::WriteTimeout;
-use super::{PolicyFile, failure, headers, now};
+use super::{PolicyFile, admission, failure, headers, now};
 use client::cli::{Failure, USAGE};
 use contract::NodeId;
 use hyper::header::{CONNECTION, HeaderValue};
@@ -46,7 +46,7 @@ pub(super) struct Arguments {
     /// The policy. It is reloaded when its version rises.
     #[arg(long, value_name = "FILE")]
     policy: PathBuf,
-    /// Where clients connect, with plain HTTP.
+    /// Where clients connect, with plain HTTP. Beyond loopback, the policy needs senders or `open = true`.
     #[arg(long, value_name = "IP:PORT", default_value = "127.0.0.1:8787")]
     listen: SocketAddr,
     /// The cluster file; by default, cluster.toml in the working directory or beside the policy.
@@ -71,7 +71,7 @@ pub(super) fn run(args: &Arguments, catalog: &Catalog) -> Result<ExitCode, Failu
     let ended = |status: ExitStatus| failure(status.code(), status, "");
     let unable = |why: String| ended(ExitStatus::CouldNotStart(why));
     // Earlier releases ran with rules that can never apply, and an upgrade must not keep the gateway down.
-    let PolicyFile { policy, dead_rules, .. } = load(&args.policy)?;
+    let PolicyFile { policy, dead_rules, .. } = load(&args.policy, args.listen)?;
     warn_of(&dead_rules, &args.policy);
     let policy = watch::Sender::new(Arc::new(policy));
     let permits = Arc::new(Permits::default());
@@ -95,8 +95,10 @@ pub(super) fn run(args: &Arguments, catalog: &Catalog) -> Result<ExitCode, Failu
     }
 }
 
-fn load(path: &Path) -> Result<PolicyFile, Failure> {
+fn load(path: &Path, listen: SocketAddr) -> Result<PolicyFile, Failure> {
     let file = PolicyFile::read(path)?;
+    admission::check_listener(&file.policy, listen)
+        .map_err(|why| failure(USAGE, format!("{}: {why}", path.display()), ""))?;
     for rules in file.policy.destinations.values() {
         if let Some(name) = &rules.key_env
             && headers::own_key(name).is_none()
@@ -181,7 +183,7 @@ async fn serve(
                 if slots.available_permits() == 0 {
                     tracing::warn!("all connections are in use, so further clients wait: raise --connections");
                 }
-                let error = reload(&args.policy, policy, &mut dead_rules).err().map(|failure| failure.error);
+                let error = reload(args, policy, &mut dead_rules).err().map(|failure| failure.error);
                 if let Some(why) = &error && error != last_error {
                     tracing::error!("version {} of the policy stays in force: {why}", policy.borrow().version);
                 }
@@ -212,13 +214,18 @@ async fn accept(listener: &TcpListener, slots: &Arc<Semaphore>) -> std::io::Resu
 
 /// Evidence names a policy by its version, so a change counts only if the version has risen.
 /// A change may keep the `dead_rules` of the policy in force, but must not add any.
-fn reload(path: &Path, policy: &watch::Sender<Arc<Policy>>, dead_rules: &mut Vec<PolicyError>) -> Result<(), Failure> {
+fn reload(
+    args: &Arguments,
+    policy: &watch::Sender<Arc<Policy>>,
+    dead_rules: &mut Vec<PolicyError>,
+) -> Result<(), Failure> {
+    let path = &args.policy;
     // A file that is still being written may lack its budgets.
     let age = path.metadata().and_then(|file| file.modified()).ok().and_then(|modified| modified.elapsed().ok());
     if age.is_some_and(|age| age < RELOAD_EVERY) {
         return Ok(());
     }
-    let file = load(path)?;
+    let file = load(path, args.listen)?;
     file.check(path, dead_rules)?;
     let read = file.policy;
     let current = Arc::clone(&policy.borrow());
@@ -241,10 +248,11 @@ async fn connection(
 ) {
     // Without it, streamed events wait for those that follow.
     let _ = stream.set_nodelay(true);
+    let user = gateway.user(&stream).await;
     let stream = WriteTimeout::new(stream, WRITE_TIMEOUT);
     let service = service_fn(|request| async {
         let was_crowded = slot.semaphore().available_permits() == 0;
-        let mut answer = gateway.respond(request).await;
+        let mut answer = gateway.respond(request, user).await;
         // An idle connection must not keep its slot from a client that waits.
         if was_crowded || slot.semaphore().available_permits() == 0 {
             answer.headers_mut().insert(CONNECTION, HeaderValue::from_static("close"));

@@ -93,10 +93,9 @@ fn matches(declared: &Declaration, payload: &Path, args: &Arguments, catalog: &n
     let salt = policy.salt.as_deref();
     // Evidence of 0.1.0 was made without a key.
     let mut namings = key.iter().map(|key| Naming::new(key, salt, destination, sender)).chain([Naming::unkeyed(salt)]);
-    let matches = namings.any(|naming| {
-        let prepared = examine(&policy, &request, naming, Default::default()).prepared;
-        prepared.accounts.is_ok() && prepared.declaration.hash == declared.hash
-    });
+    // Whether the payload would be refused today says nothing about whether it left.
+    let hash = |naming| examine(&policy, &request, naming, Default::default()).prepared.declaration.hash;
+    let matches = declared.hash != [0; 32] && namings.any(|naming| hash(naming) == declared.hash);
     if !matches && key.is_none() && declared.removed.secrets + declared.removed.people > 0 && !args.common.is_json() {
         eprintln!("placeholders cannot be reproduced without the file placeholders/key in the gateway's data folder");
     }

@@ -4,13 +4,15 @@
 //! the folder's key and the client's credentials, which are not stored. Values are synced before a request leaves that
 //! the service stores. The client sends any other value again when it needs it.
 //!
-//! Each upload in parts has such a file too, with the ends of its parts.
+//! Each upload in parts has such a file too, with the ends of its parts. So has each destination, with the hashes of
+//! the secrets that it wrote into signed content.
 
 use super::failure;
 use client::cli::{Failure, USAGE};
 use contract::Wall;
 use data_encoding::BASE64;
 use outbound::placeholder::Values;
+use outbound::signed::Mark;
 use outbound::upload::Part;
 use ring::aead::{Aad, CHACHA20_POLY1305, LessSafeKey, NONCE_LEN, Nonce, UnboundKey};
 use std::collections::{BTreeMap, BTreeSet};
@@ -31,6 +33,8 @@ const PERIOD_NANOS: i64 = 30 * 86_400 * 1_000_000_000;
 const FILE_BYTES: u64 = 32 << 20;
 /// The most that one request adds unless the service stores it, so that a single address list does not fill the file.
 const REQUEST_BYTES: usize = 256 << 10;
+/// A destination's file stops growing at this size, which holds about 10,000 hashes.
+const MARKS_BYTES: u64 = 1 << 20;
 /// The cache is emptied when it has read so much.
 const CACHE_BYTES: u64 = 4 * FILE_BYTES;
 /// The bytes that a client without values counts towards [`CACHE_BYTES`].
@@ -69,6 +73,11 @@ impl Vault {
         let key = create(data, &folder).and_then(|()| read_key(&folder));
         let key = key.map_err(|error| io::Error::other(format!("{}: {error}", folder.display())))?;
         Ok(Vault { key, folder, cache: Mutex::default() })
+    }
+
+    /// Where the values are. Only its owner can read it.
+    pub(super) fn folder(&self) -> &Path {
+        &self.folder
     }
 
     /// The client that these names and credentials identify.
@@ -131,15 +140,43 @@ impl Vault {
         // Writing comes first, so that of two simultaneous parts at least one sees the other.
         append(&self.path(upload, period), &upload.encrypt(&BASE64.encode(&part.ends), "part")?)?;
         self.sync(&self.path(upload, period))?;
-        let mut others = Vec::new();
-        for written in [period - 1, period] {
-            for line in lines_after(&self.path(upload, written), 0)?.split(|byte| *byte == b'\n') {
-                others.extend(upload.decrypt(line).and_then(|(ends, _)| BASE64.decode(ends.as_bytes()).ok()));
-            }
-        }
+        let mut others = self.read_all(upload, period)?;
         // A part that is sent again does not follow itself.
         others.retain(|ends| *ends != part.ends);
         Ok(others)
+    }
+
+    /// The owner of the secrets that the destination at this address has written. No client's name has a slash.
+    pub(super) fn destination(&self, url: &str) -> Owner {
+        self.owner([url.as_bytes()])
+    }
+
+    /// The secrets that a destination has written into signed content.
+    pub(super) fn marks(&self, destination: Owner, now: Wall) -> io::Result<BTreeSet<Mark>> {
+        let all = self.read_all(destination, now.0 / PERIOD_NANOS)?;
+        Ok(all.into_iter().filter_map(|mark| mark.try_into().ok()).collect())
+    }
+
+    /// Adds to them durably, because only a new conversation makes up for a lost one.
+    pub(super) fn add_marks(&self, destination: Owner, marks: &[Mark], now: Wall) -> io::Result<()> {
+        let path = self.path(destination, now.0 / PERIOD_NANOS);
+        if path.metadata().is_ok_and(|file| file.len() >= MARKS_BYTES) {
+            return Err(io::Error::new(ErrorKind::FileTooLarge, format!("{} is full", path.display())));
+        }
+        let lines = marks.iter().map(|mark| destination.encrypt(&BASE64.encode(mark), "signed"));
+        append(&path, &lines.collect::<io::Result<String>>()?)?;
+        self.sync(&path)
+    }
+
+    /// The entries of an upload or a destination.
+    fn read_all(&self, owner: Owner, period: i64) -> io::Result<Vec<Vec<u8>>> {
+        let mut entries = Vec::new();
+        for written in [period - 1, period] {
+            for line in lines_after(&self.path(owner, written), 0)?.split(|byte| *byte == b'\n') {
+                entries.extend(owner.decrypt(line).and_then(|(entry, _)| BASE64.decode(entry.as_bytes()).ok()));
+            }
+        }
+        Ok(entries)
     }
 
     fn sync(&self, path: &Path) -> io::Result<()> {
