@@ -2,7 +2,7 @@
 
 #![allow(clippy::disallowed_methods, clippy::unwrap_used, reason = "the tests start programs and write files")]
 
-#[path = "../../../scenarios/tests/simulated/quick_start/reader.rs"]
+#[path = "../../../scenarios/tests/reader/mod.rs"]
 mod reader;
 
 use std::path::Path;

@@ -27,16 +27,18 @@ const LARGE_BYTES: usize = 1_200_000;
 const EVENTS: usize = 4 + RECORDS as usize;
 
 /// A server with one account, and the directory. They last as long as this.
-struct World {
+pub struct World {
     _runtime: Runtime,
-    server: String,
-    directory: String,
+    pub server: String,
+    pub directory: String,
     did: String,
+    /// The first 17 events, one after another.
+    pub capture: Vec<u8>,
 }
 
 impl World {
     /// `has_tls` gives the server the certificate beside this file.
-    fn begin(has_tls: bool) -> World {
+    pub fn begin(has_tls: bool) -> World {
         let runtime = tokio::runtime::Builder::new_multi_thread().worker_threads(1).enable_all().build().unwrap();
         let listen = || runtime.block_on(TcpListener::bind("127.0.0.1:0")).unwrap();
         let (sockets, questions) = (listen(), listen());
@@ -47,10 +49,11 @@ impl World {
         let (did, document) = (account.did.clone(), account.document(&server).to_json());
         runtime.spawn(answer(questions, document));
         let mut events = events(&mut account);
+        let capture = events[..17].concat();
         // Event 5 is too long even to be read.
         events.insert(4, vec![0; 10_000_001]);
         runtime.spawn(send(sockets, Arc::new(events), has_tls.then(|| TlsAcceptor::from(crate::running::tls()))));
-        World { _runtime: runtime, server, directory, did }
+        World { _runtime: runtime, server, directory, did, capture }
     }
 
     /// The command that follows an address, with one line for each event.

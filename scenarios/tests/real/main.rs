@@ -9,6 +9,7 @@
 
 mod archive;
 mod atproto;
+mod chapters;
 mod damage;
 mod deployed;
 mod guards;
@@ -22,6 +23,8 @@ mod outbound;
 mod outcomes;
 mod owner;
 mod permissions;
+#[path = "../reader/mod.rs"]
+mod reader;
 #[path = "../running/mod.rs"]
 mod running;
 mod service;

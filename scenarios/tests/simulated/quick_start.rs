@@ -3,6 +3,7 @@
 
 #![cfg(all(feature = "examples", feature = "planted"))]
 
+#[path = "../reader/mod.rs"]
 mod reader;
 
 use crate::program::{PROGRAM, root, scratch};
@@ -75,6 +76,8 @@ fn a_wrong_page_is_rejected() {
     let (_folder, mut reader) = reader("wrong-page");
     let prints = "```sh\necho a 1 b; echo c; echo d\n```\n";
     reader.follow_text(&format!("{prints}```text\na ... b\n...\nd\n```\n")).unwrap();
+    let session = "```console\n$ export N=1\n$ echo a \\\n  $N b\na 2 b\n$ tail -f note &\nc\n```\n";
+    reader.follow_text(&format!("<!-- run: echo c > note -->\n<!-- ignore: 2 -->\n{session}")).unwrap();
     for (page, expected) in [
         ("```sh\nstormproof run missing.toml", "expected 0"),
         ("```sh\nstormproof list # exits with 1", "expected 1"),
@@ -84,6 +87,11 @@ fn a_wrong_page_is_rejected() {
         ("```bash\nstormproof list", "marked `sh`"),
         ("```text\n$ stormproof list", "does not match"),
         ("<!-- file: a -->\n```text\nb\n```\n<!-- edit: a -->\n```diff\n-c", "exactly once"),
+        ("```console\n$ echo a\nb\n$ echo b", "does not match"),
+        ("```console\necho a", "begins with"),
+        ("```sh\nfalse &", "should keep running"),
+        ("<!-- run: false -->\n```toml", "expected 0"),
+        ("<!-- ignore: c -->\n```console\n$ echo a\nb", "not in the block"),
         (&format!("{prints}```text\na 2 b"), "does not match"),
         (&format!("{prints}```text\na 1 b\nd"), "does not match"),
         (&format!("{prints}<!-- varies: a | x -->\n```text\na x"), "does not match"),

@@ -2,7 +2,7 @@
 
 #![allow(clippy::unwrap_used, reason = "a helper that fails should fail its test")]
 
-#[path = "../../../../scenarios/tests/simulated/quick_start/reader.rs"]
+#[path = "../../../../scenarios/tests/reader/mod.rs"]
 mod reader;
 
 use std::fs;

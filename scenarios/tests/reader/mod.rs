@@ -1,8 +1,10 @@
-//! Follows pages of the guide as a reader would: saves their files, makes their edits and runs their commands.
+//! Follows pages of the book as a reader would: saves their files, makes their edits and runs their commands.
 //!
 //! Each line of an `sh` block is a command. It must exit with 0, unless it ends with a comment such as `# exits with 1`.
+//! One that ends with `&` or `# until Ctrl-C` must print something and keep running; it is killed at the end of the page.
 //! A `text` block is an excerpt from the output of the last `sh` block, in which `...` stands for any part of a line,
-//! or by itself for any number of lines. An HTML comment on the line before a block changes its meaning:
+//! or by itself for any number of lines. A `console` block has commands after `$ `, each followed by such an excerpt.
+//! An HTML comment on the line before a block changes its meaning:
 //!
 //! | comment | the block |
 //! |---|---|
@@ -10,15 +12,24 @@
 //! | `edit: PATH` | is a diff for that file, with `@@` between its hunks |
 //! | `not run: REASON` | is skipped, but the make targets and packages that it names must exist |
 //! | `varies: A \| B` | depends on the machine's programs or libraries, so only these phrases are compared |
+//! | `ignore: A \| B` | is compared except for these phrases, such as a process id or a time |
+//!
+//! The comment `run: COMMAND` needs no block. It takes a step that the page describes in words.
 //!
 //! With `STORMPROOF_EXACT=1`, blocks that vary are compared in full too. Use that when you renew them.
+#![allow(dead_code, reason = "each test binary uses a part")]
 
-use std::ffi::OsString;
+mod shell;
+
+use shell::{Job, Shell};
 use std::path::{Path, PathBuf};
-use std::process::Command;
-use std::{env, fs};
+use std::time::Duration;
+use std::{env, fs, thread};
 
-/// The pages, each with the example that it belongs to. The pages of one example share a folder, in this order.
+/// How often a job's output is read before it counts as wrong, a tenth of a second apart.
+const POLLS_MAX: usize = 600;
+
+/// The pages of the guide, each with the example that it belongs to. The pages of one example share a folder, in this order.
 pub const CHAPTERS: [(&str, &str); 14] = [
     ("readme", "README.md"),
     ("redis", "book/src/guide/quick-start.md"),
@@ -38,11 +49,10 @@ pub const CHAPTERS: [(&str, &str); 14] = [
 
 type Outcome = Result<(), String>;
 
-/// A reader's shell.
 pub struct Reader {
     checkout: PathBuf,
-    current: PathBuf,
-    path: OsString,
+    shell: Shell,
+    jobs: Vec<Job>,
     /// The output of the last `sh` block.
     printed: String,
     /// The failing seed that the page names, and the one that failed on this machine.
@@ -52,13 +62,8 @@ pub struct Reader {
 impl Reader {
     /// Starts in `folder`, with `programs` on the `PATH` under the given names.
     pub fn new(checkout: &Path, folder: &Path, programs: &[(&str, &Path)]) -> Reader {
-        let bin = folder.join(".bin");
-        fs::create_dir_all(&bin).unwrap();
-        for (name, program) in programs {
-            std::os::unix::fs::symlink(program, bin.join(name)).unwrap();
-        }
-        let path = [bin.into_os_string(), env::var_os("PATH").unwrap()].join(":".as_ref());
-        Reader { checkout: checkout.into(), current: folder.into(), path, printed: String::new(), seeds: None }
+        let shell = Shell::new(folder, programs);
+        Reader { checkout: checkout.into(), shell, jobs: Vec::new(), printed: String::new(), seeds: None }
     }
 
     /// Follows all pages of an example, and then panics if any of their blocks was wrong.
@@ -77,14 +82,17 @@ impl Reader {
         self.seeds = None;
         let (mut lines, mut previous, mut errors) = (page.lines().zip(1..), "", Vec::new());
         while let Some((line, number)) = lines.next() {
-            if let Some(language) = line.trim_start().strip_prefix("```") {
+            if let Some(("run", command)) = comment(line) {
+                errors.extend(self.run_line(command).err().map(|why| format!("line {number}: {why}")));
+            } else if let Some(language) = line.trim_start().strip_prefix("```") {
                 let body = lines.by_ref().map(|(line, _)| line).take_while(|line| line.trim() != "```");
                 let body: String = body.flat_map(|line| [line, "\n"]).collect();
-                let comment = previous.strip_prefix("<!-- ").and_then(|it| it.strip_suffix(" -->")?.split_once(": "));
+                let comment = comment(previous).filter(|(name, _)| *name != "run");
                 errors.extend(self.block(language, comment, &body).err().map(|why| format!("line {number}: {why}")));
             }
             previous = line;
         }
+        self.jobs.clear();
         ensure(errors.is_empty(), errors.join("\n"))
     }
 
@@ -92,7 +100,7 @@ impl Reader {
         match (language, comment) {
             (_, Some(("not run", _))) => body.lines().try_for_each(|line| self.check_names(line)),
             (_, Some(("file", path))) => {
-                let path = self.current.join(path);
+                let path = self.shell.current.join(path);
                 fs::create_dir_all(path.parent().unwrap()).unwrap();
                 fs::write(path, body).map_err(|error| error.to_string())
             }
@@ -101,29 +109,51 @@ impl Reader {
                 self.printed.clear();
                 body.lines().try_for_each(|line| self.run_line(line))
             }
-            ("text", None) => self.compare(body),
+            ("console", None) => self.follow_session(body),
+            ("console" | "text", Some(("ignore", phrases))) => {
+                let rest = phrases.split(" | ").try_fold(body.to_owned(), |rest, phrase| {
+                    ensure(rest.contains(phrase), format!("{phrase:?} is not in the block"))?;
+                    Ok::<_, String>(rest.replace(phrase, "..."))
+                })?;
+                self.block(language, None, &rest)
+            }
+            ("text", None) => compare(body, &self.printed),
             ("text", Some(("varies", phrases))) => {
                 self.seeds = first_seed(body).zip(first_seed(&self.printed)).or(self.seeds.take());
                 for phrase in phrases.split(" | ") {
                     let is_in_both = body.contains(phrase) && self.printed.contains(phrase);
                     ensure(is_in_both, format!("{phrase:?} does not match the block or the output"))?;
                 }
-                env::var_os("STORMPROOF_EXACT").map_or(Ok(()), |_| self.compare(body))
+                env::var_os("STORMPROOF_EXACT").map_or(Ok(()), |_| compare(body, &self.printed))
             }
             // The tidy test checks that Rust blocks quote compiled files.
-            ("rust" | "rust,ignore" | "toml", None) => Ok(()),
+            ("rust" | "rust,ignore" | "rust,no_run" | "python" | "toml", None) => Ok(()),
             _ => Err("put commands into a block marked `sh`, and output into one marked `text`".into()),
         }
     }
 
+    /// Follows a `console` block.
+    fn follow_session(&mut self, body: &str) -> Outcome {
+        let body = format!("\n{}", body.replace("\\\n", ""));
+        ensure(body.starts_with("\n$ "), "a `console` block begins with `$ ` and a command".to_owned())?;
+        body.split("\n$ ").skip(1).try_for_each(|step| {
+            let (line, excerpt) = step.split_once('\n').unwrap_or((step, ""));
+            self.printed.clear();
+            self.run_and_compare(line, excerpt)
+        })
+    }
+
     /// Runs a command, and checks its exit code.
     pub fn run_line(&mut self, line: &str) -> Outcome {
-        if let Some(folder) = line.strip_prefix("cd ") {
-            self.current.push(folder);
-            return Ok(());
+        self.run_and_compare(line, "")
+    }
+
+    fn run_and_compare(&mut self, line: &str, excerpt: &str) -> Outcome {
+        if let Some(line) = line.strip_suffix(" &").or(line.strip_suffix("# until Ctrl-C")) {
+            return self.start_job(line, excerpt);
         }
         let code = line.split_once("# exits with ").map_or(0, |(_, code)| code.parse().unwrap());
-        let mut script = format!("exec 2>&1; {line} ");
+        let mut script = format!("{line} ");
         if let Some((shown, found)) = &self.seeds {
             script = script.replace(&format!("--seed {shown} "), &format!("--seed {found} "));
             // Shrinking an executable's run to the end takes most of a minute, and its result varies anyway.
@@ -131,44 +161,43 @@ impl Reader {
                 script = script.replace("stormproof shrink ", "stormproof shrink --time 5s ");
             }
         }
-        let mut shell = Command::new("sh");
-        shell.args(["-c", &script]).current_dir(&self.current).env("PATH", &self.path);
-        for variable in ["RUST_BACKTRACE", "STORMPROOF_SEED", "STORMPROOF_SEEDS", "STORMPROOF_TIME"] {
-            shell.env_remove(variable);
-        }
-        let output = shell.output().map_err(|error| error.to_string())?;
-        let printed = String::from_utf8_lossy(&output.stdout);
+        let (status, printed) = self.shell.run(&script).map_err(|error| error.to_string())?;
         // The harness shows this transcript if the test fails.
         println!("$ {line}\n{printed}");
         // With other builds of the programs, the few seeds of a page may all pass. A reader would then try more.
-        if code == 1 && output.status.success() && line.contains("--seeds 0..5 ") {
+        if code == 1 && status.success() && line.contains("--seeds 0..5 ") {
             return self.run_line(&line.replace("--seeds 0..5 ", "--seeds 5..100 --stop-after-failures 1 "));
         }
         self.printed += &printed;
-        ensure(output.status.code() == Some(code), format!("`{line}`: {}, expected {code}\n{printed}", output.status))
+        ensure(status.code() == Some(code), format!("`{line}`: {status}, expected {code}\n{printed}"))?;
+        compare(excerpt, &printed)
+    }
+
+    /// Starts a command that keeps running, and waits until it has printed the excerpt.
+    fn start_job(&mut self, line: &str, excerpt: &str) -> Outcome {
+        let mut job = self.shell.start(line).map_err(|error| error.to_string())?;
+        for _ in 0..POLLS_MAX {
+            let printed = job.printed();
+            thread::sleep(Duration::from_millis(100));
+            ensure(!job.has_ended(), format!("`{line}` has ended, but should keep running\n{}", job.printed()))?;
+            if !printed.is_empty() && compare(excerpt, &printed).is_ok() {
+                println!("$ {line} &\n{printed}");
+                self.printed += &printed;
+                self.jobs.push(job);
+                return Ok(());
+            }
+        }
+        Err(format!("`{line}` does not print what the page shows\n{}", job.printed()))
     }
 
     fn edit(&self, path: &str, hunk: &str) -> Outcome {
         let side = |sign| -> String {
             hunk.lines().filter_map(|line| line.strip_prefix([sign, ' '])).flat_map(|line| [line, "\n"]).collect()
         };
-        let (file, old) = (self.current.join(path), side('-'));
+        let (file, old) = (self.shell.current.join(path), side('-'));
         let text = fs::read_to_string(&file).map_err(|error| format!("{path}: {error}"))?;
         ensure(text.matches(&old).count() == 1, format!("{path} must contain this exactly once:\n{old}"))?;
         fs::write(file, text.replace(&old, &side('+'))).map_err(|error| error.to_string())
-    }
-
-    fn compare(&self, excerpt: &str) -> Outcome {
-        let printed: Vec<_> = self.printed.lines().collect();
-        let excerpt: Vec<_> = excerpt.lines().collect();
-        let mut rest = &printed[..];
-        for part in excerpt.split(|line| line.trim() == "...").filter(|part| !part.is_empty()) {
-            let is_part = |lines: &[&str]| part.iter().zip(lines).all(|(shown, line)| line_matches(shown, line));
-            let start = rest.windows(part.len()).position(is_part);
-            let start = start.ok_or_else(|| format!("this does not match the output:\n{}", part.join("\n")))?;
-            rest = &rest[start + part.len()..];
-        }
-        Ok(())
     }
 
     fn check_names(&self, line: &str) -> Outcome {
@@ -182,6 +211,24 @@ impl Reader {
         let text = fs::read_to_string(self.checkout.join(&file)).unwrap_or_default();
         ensure(text.contains(&wanted), format!("{file} does not contain {wanted:?}"))
     }
+}
+
+/// The name and the text of an HTML comment such as `file: PATH`.
+fn comment(line: &str) -> Option<(&str, &str)> {
+    line.trim().strip_prefix("<!-- ")?.strip_suffix(" -->")?.split_once(": ")
+}
+
+fn compare(excerpt: &str, printed: &str) -> Outcome {
+    let printed: Vec<_> = printed.lines().collect();
+    let excerpt: Vec<_> = excerpt.lines().collect();
+    let mut rest = &printed[..];
+    for part in excerpt.split(|line| line.trim() == "...").filter(|part| !part.is_empty()) {
+        let is_part = |lines: &[&str]| part.iter().zip(lines).all(|(shown, line)| line_matches(shown, line));
+        let start = rest.windows(part.len()).position(is_part);
+        let start = start.ok_or_else(|| format!("this does not match the output:\n{}", part.join("\n")))?;
+        rest = &rest[start + part.len()..];
+    }
+    Ok(())
 }
 
 fn ensure(holds: bool, otherwise: String) -> Outcome {
