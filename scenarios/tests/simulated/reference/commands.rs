@@ -10,7 +10,7 @@ pub fn page() -> String {
     let mut page = help(&["--help"]);
     page += "## Exit codes\n\n";
     let exits = EXIT_CODES.map(|(exit, meaning)| [exit.code().to_string(), code(exit.word()), sentence(meaning)]);
-    page += &table(["code", "name in output", "meaning"], exits);
+    page += &table(["code", "name in JSON", "meaning"], exits);
 
     page += "## The simulator\n\n";
     let mut simulator = commands().disable_help_subcommand(true);

@@ -185,8 +185,8 @@ fn sentence(run: &Run, plan: &Plan, blame: Option<Blame>) -> String {
         },
         Exit::Passed => format!("Passed: every invariant held until {end}."),
         Exit::Vacuous => {
-            format!("Vacuous: every invariant held until {end}, but a requested fault or check never took effect.")
+            format!("Inconclusive: every invariant held until {end}, but a requested fault or check never took effect.")
         }
-        other => format!("Ended as {} at {end}.", other.word()),
+        other => format!("Ended as {} at {end}.", other.label()),
     }
 }

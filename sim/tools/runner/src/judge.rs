@@ -185,7 +185,7 @@ impl Judgement {
         let summary = Vec::from_iter([summary].into_iter().chain(self.tested.lines()).chain(warnings)).join("\n  ");
         match &self.doubts()[..] {
             [] => summary,
-            doubts => format!("VACUOUS  {summary}\n  {}", doubts.join("\n  ")),
+            doubts => format!("INCONCLUSIVE  {summary}\n  {}", doubts.join("\n  ")),
         }
     }
 

@@ -3,7 +3,7 @@
 use serde::{Deserialize, Serialize};
 use std::process::ExitCode;
 
-/// How a command ended. Reports and JSON use the variant's name.
+/// How a command ended. JSON uses the variant's name.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Exit {
@@ -50,14 +50,24 @@ impl Exit {
         serde_json::from_value((*word).into()).ok()
     }
 
-    /// The name in reports and in JSON.
+    /// The name in JSON, JUnit and signatures.
     pub const fn word(self) -> &'static str {
         EXITS[self as usize].0
     }
 
+    /// The name for people.
+    pub const fn label(self) -> &'static str {
+        match self {
+            Exit::NotConverged => "not converged",
+            Exit::NotDeterministic => "not deterministic",
+            Exit::Vacuous => "inconclusive",
+            _ => self.word(),
+        }
+    }
+
     /// The name as a headline.
     pub fn headline(self) -> String {
-        self.word().to_uppercase().replace('_', " ")
+        self.label().to_uppercase()
     }
 
     /// The more severe of two exits, for commands with several results. Exits that cast doubt on all results come first

@@ -41,8 +41,8 @@ impl From<Error> for String {
 pub const HELP: [(&str, &str); 25] = [
     ("next [N]", "N moves forward (1): an event, or the end of a phase"),
     ("back [N]", "N moves back (1); undoes interventions on the way"),
-    ("mark [KIND]", "forward to the next fact whose kind contains KIND"),
-    ("backmark [KIND]", "back to the nearest earlier one"),
+    ("fact [KIND]", "forward to the next fact whose kind contains KIND"),
+    ("backfact [KIND]", "back to the nearest earlier one"),
     ("run", "to a broken invariant, or to the end"),
     ("goto EVENT|TIME", "to event 1200, or to 12.5s, forward or back"),
     ("trace [N]", "the last N events (20)"),
@@ -66,8 +66,16 @@ pub const HELP: [(&str, &str); 25] = [
     ("quit", "leaves the debugger"),
 ];
 
-/// Abbreviations.
-const SHORT: [(&str, &str); 5] = [("n", "next"), ("b", "back"), ("m", "mark"), ("q", "quit"), ("?", "help")];
+/// Abbreviations, and the names that stored scripts may use.
+const SHORT: [(&str, &str); 7] = [
+    ("n", "next"),
+    ("b", "back"),
+    ("m", "fact"),
+    ("q", "quit"),
+    ("?", "help"),
+    ("mark", "fact"),
+    ("backmark", "backfact"),
+];
 
 /// The list of commands, one per line.
 pub fn help() -> Vec<String> {

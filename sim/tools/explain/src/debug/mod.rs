@@ -71,9 +71,9 @@ impl Debugger {
         match words[0] {
             "next" => reached = (0..count(second, 1)?).all(|_| timeline.step()),
             "back" => timeline.back(count(second, 1)?),
-            "mark" => reached = timeline.to_mark(kind),
-            "backmark" if timeline.back_to_mark(kind) => {}
-            "backmark" => return Err(format!("there is no earlier fact `{kind}`")),
+            "fact" => reached = timeline.to_mark(kind),
+            "backfact" if timeline.back_to_mark(kind) => {}
+            "backfact" => return Err(format!("there is no earlier fact `{kind}`")),
             "run" => while timeline.step() {},
             "goto" => timeline.go(target(kind)?),
             _ => timeline.act(&words)?,

@@ -148,7 +148,7 @@ Exit 6 if --limit-time ends the check early, or if the run has no effects.")]
     CrashPoints(crash_points::CrashPointsArgs),
     /// Exports the history of a run as JSON lines or Jepsen's EDN.
     #[command(after_help = "Examples:
-  stormproof history scenarios/fast/edge_custody.toml --seed 43 > marks.jsonl
+  stormproof history scenarios/fast/edge_custody.toml --seed 43 > facts.jsonl
   stormproof history scenarios/fast/edge_custody.toml --seed 43 --format edn --out history.edn
 The exit code says whether it was written. How the run ended is printed on standard error.")]
     History(history::HistoryArgs),

@@ -57,6 +57,6 @@ pub fn history(session: &mut Session<'_, '_>, args: &HistoryArgs) -> Outcome {
         None => session.console.say_all(String::from_utf8_lossy(&text).lines()),
     }
     let signature = verdict.signature.as_ref().map_or(String::new(), |signature| format!(": {signature}"));
-    session.console.note(format!("seed {seed} {}{signature}; {}", verdict.exit.word(), counted(marks.len(), "fact")));
+    session.console.note(format!("seed {seed} {}{signature}; {}", verdict.exit.label(), counted(marks.len(), "fact")));
     Ok(Exit::Passed)
 }

@@ -149,14 +149,14 @@ fn it_goes_to_events_times_and_facts_in_both_directions() {
     assert_eq!(state(&debugger), at_3s);
     check(&mut debugger, "goto 500");
     assert_eq!((at_500.1, state(&debugger)), (500, at_500));
-    let found = check(&mut debugger, "mark fixture.kept");
+    let found = check(&mut debugger, "fact fixture.kept");
     assert!(found.iter().any(|line| line.contains("fixture.kept")), "{found:?}");
     let first = debugger.timeline.here.moves;
     check(&mut debugger, "mark kept");
     assert!(debugger.timeline.here.moves > first);
     check(&mut debugger, "backmark kept");
     assert_eq!(debugger.timeline.here.moves, first);
-    assert!(debugger.execute("backmark no.such.mark").unwrap_err().contains("no earlier fact"));
+    assert!(debugger.execute("backfact no.such.fact").unwrap_err().contains("no earlier fact"));
     assert_eq!(debugger.timeline.here.moves, first);
 }
 

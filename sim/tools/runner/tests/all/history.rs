@@ -43,7 +43,7 @@ fn the_history_of_a_failure_on_a_copy_goes_on_to_its_end() {
     let file = folder.write("T06.toml", &needs_the_first());
     let export =
         |seed: u64| command(&quorum_registry(), &["history", &file, "--format", "edn", "--seed", &seed.to_string()]);
-    let found = (0..60).map(export).find(|printed| printed.err.contains("not_converged"));
+    let found = (0..60).map(export).find(|printed| printed.err.contains("not converged"));
     let printed = found.expect("T06 is found");
     assert_eq!(printed.exit, Exit::Passed, "the export itself is well");
     assert!(printed.err.contains("convergence/LIVE"), "{}", printed.err);

@@ -220,7 +220,7 @@ fn a_run_that_nothing_could_repair_is_excused_and_counted_apart() {
 
     let printed = run(&["sweep", &file, "--seeds", "0..20"]);
     assert_eq!(printed.exit, Exit::Vacuous, "{}", printed.out);
-    assert!(printed.out.starts_with("VACUOUS ") && !printed.out.contains("PASSED"), "{}", printed.out);
+    assert!(printed.out.starts_with("INCONCLUSIVE ") && !printed.out.contains("PASSED"), "{}", printed.out);
     let said = format!("no run was checked to its end; seed 0: {warning}");
     assert!(printed.out.contains(&said) && printed.out.contains(": 20 runs, 20 excused"), "{}", printed.out);
     let printed = run(&["sweep", &file, "--seeds", "0..20", "--json"]);

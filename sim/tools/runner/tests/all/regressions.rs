@@ -43,9 +43,9 @@ fn a_scenario_without_runs_is_never_shown_as_passed() {
     let changed = format!("--changed={}", folder.write("lib.rs", ""));
     for (args, word, expected) in [
         (vec![&*old, "--shard=2/2"], "SKIPPED", Exit::Passed),
-        (vec![&old, "--time=1ns"], "VACUOUS", Exit::Vacuous),
-        (vec![&old, &older, "--events=1"], "VACUOUS", Exit::Vacuous),
-        (vec![&old, &first, "--time=60s", "--events=1", &changed], "VACUOUS", Exit::Vacuous),
+        (vec![&old, "--time=1ns"], "INCONCLUSIVE", Exit::Vacuous),
+        (vec![&old, &older, "--events=1"], "INCONCLUSIVE", Exit::Vacuous),
+        (vec![&old, &first, "--time=60s", "--events=1", &changed], "INCONCLUSIVE", Exit::Vacuous),
         (vec![&first, &second, "--time=60s", "--events=1", &changed], "SKIPPED", Exit::Passed),
     ] {
         let Printed { exit, out, err } = command(&registry(), &[&["sweep"], &args[..]].concat());

@@ -34,6 +34,11 @@ impl<'t> Digest<'t> {
         if self.0.is_skipped() { "skipped" } else { self.0.outcome().0.word() }
     }
 
+    /// The result as people read it.
+    pub fn label(self) -> &'static str {
+        if self.0.is_skipped() { "skipped" } else { self.0.outcome().0.label() }
+    }
+
     /// Whether it is a negative scenario whose planted defect was caught.
     pub fn has_found_defect(self) -> bool {
         self.0.is_negative() && !self.0.is_skipped() && self.0.outcome().0 == Exit::Passed

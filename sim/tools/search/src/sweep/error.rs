@@ -13,7 +13,7 @@ pub(crate) enum Error {
     Plan { path: String, error: PlanError },
     #[error("cannot read {0}")]
     Input(#[from] input::Error),
-    #[error("{path}:{line}: expected `FILE MARK SEEN/RUNS`; delete the line")]
+    #[error("{path}:{line}: expected `FILE FACT SEEN/RUNS`; delete the line")]
     MalformedReach { path: PathBuf, line: u64 },
     #[error("cannot write results: {0}")]
     WriteResults(io::Error),

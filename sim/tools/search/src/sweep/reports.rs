@@ -132,7 +132,7 @@ pub fn github_annotations(tallies: &[Tally]) -> Vec<String> {
         if exit == Exit::Passed {
             continue;
         }
-        lines.extend(why.iter().map(|reason| annotation(&tally.path, exit.word(), reason)));
+        lines.extend(why.iter().map(|reason| annotation(&tally.path, exit.label(), reason)));
         for (signature, _) in tally.failures() {
             lines.push(annotation(&tally.path, signature, &failure_lines(tally, signature).join("\n")));
         }
@@ -149,13 +149,13 @@ fn annotation(path: &str, title: &str, text: &str) -> String {
 /// The summary of a job on GitHub, as Markdown.
 pub fn github_summary(tallies: &[Tally]) -> String {
     let mut lines = vec![
-        "## Stormproof\n\n| scenario | result | runs | vacuous | excused | events |\n|---|---|---|---|---|---|"
+        "## Stormproof\n\n| scenario | result | runs | inconclusive | excused | events |\n|---|---|---|---|---|---|"
             .to_owned(),
     ];
     for tally in tallies {
         let Counts { runs, events, .. } = &tally.counts;
         let path = code(&tally.path).replace('|', "\\|");
-        let result = other_culprit(tally).and_then(Blame::label).unwrap_or(Digest::of(tally).word());
+        let result = other_culprit(tally).and_then(Blame::label).unwrap_or(Digest::of(tally).label());
         lines
             .push(format!("| {path} | {result} | {runs} | {} | {} | {events} |", tally.vacuous, tally.notices.excused));
     }

@@ -298,7 +298,7 @@ impl Tally {
     pub fn summary(&self) -> String {
         let mut line = format!("{}: {}", self.title.replace(char::is_control, " "), counted(self.counts.runs, "run"));
         if self.vacuous > 0 {
-            line += &format!(", {} vacuous", self.vacuous);
+            line += &format!(", {} inconclusive", self.vacuous);
         }
         if self.notices.excused > 0 {
             line += &format!(", {} excused", self.notices.excused);

@@ -27,7 +27,7 @@ pub fn head(console: &mut Console<'_>, base: &BaseRun<'_>) {
     console.row("faults", faults);
     let BaseRun { verdict, boundaries, .. } = base;
     let events = counted(verdict.events, "event");
-    console.row("base run", format!("{} in {}, {events}", verdict.exit.word(), Time(verdict.virtual_time)));
+    console.row("base run", format!("{} in {}, {events}", verdict.exit.label(), Time(verdict.virtual_time)));
     let count = counted(boundaries.list.len(), "boundary");
     let effects = counted(boundaries.effects, "effect");
     console.row("places", format!("{count}, on both sides of {effects}; {} shared by two effects", boundaries.shared));
@@ -56,7 +56,7 @@ pub fn uncertifiable(session: &mut Session<'_, '_>, base: &BaseRun<'_>, as_json:
             console.say(format!("  seen at {seen}"));
         }
     } else {
-        let word = console.paint(Tone::Doubtful, "VACUOUS");
+        let word = console.paint(Tone::Doubtful, Exit::Vacuous.headline());
         console
             .say(format!("{word}  the base run has no effects, or oracles with nothing to check: {:?}", verdict.idle));
     }
