@@ -116,7 +116,7 @@ impl<'r> Test<'r> {
         }
         program::is_called("cargo run --");
         warn_if_unoptimised();
-        for warning in scenario.fallback_warnings().into_iter().chain(scenario.stamp_warning()) {
+        for warning in scenario.load_warnings() {
             let _ = writeln!(std::io::stderr(), "warning: {warning}");
         }
         let options = Options {

@@ -8,12 +8,14 @@ pub mod compare;
 pub mod crash_points;
 pub mod detection;
 pub mod prove;
+mod retry;
 mod run_limit;
 pub mod shrink;
 pub mod sweep;
 mod watchdog;
 
 pub use crash_points::base::{BaseRun, CrashTarget};
+pub use retry::Retry;
 pub use run_limit::RunLimit;
 pub use sweep::digest::{Detail, Digest};
 pub use sweep::nodes::INPUTS;

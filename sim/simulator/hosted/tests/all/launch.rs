@@ -74,7 +74,7 @@ fn a_run_begins_at_its_date() {
 }
 
 #[test]
-fn a_shrunk_scenario_needs_no_other_file_and_a_token_covers_them() {
+fn a_shrunk_scenario_copies_no_file_and_a_token_covers_them() {
     let sim = alone(|| {
         let has_files = fs::read("a").unwrap() == b"program-0" && fs::read("b").unwrap() == b"{{node.name}}";
         assert!(!has_files || env::args().len() < 2, "all has arrived");
@@ -87,11 +87,11 @@ fn a_shrunk_scenario_needs_no_other_file_and_a_token_covers_them() {
         fs::write(folder.path().join("text"), text).unwrap();
         Scenario::parse(folder.path().join("a.toml").to_str().unwrap(), &sim.scenario(), &registry).unwrap()
     };
-    let scenario = load("{{node.name}}");
-    assert_ne!(scenario.hash, load("other").hash);
-    drop(folder);
+    let (other, scenario) = (load("other"), load("{{node.name}}"));
+    assert_ne!(scenario.hash, other.hash);
     let options = shrink::Options { effort: 0, ..shrink::Options::new(None, 1) };
     let shrunk = shrink::shrink(&scenario, &registry, 0, &options, &mut |_| {}).unwrap();
+    assert!(!shrunk.text.contains("{{node.name}}") && !shrunk.text.contains("hex"), "{}", shrunk.text);
     let moved = Scenario::parse("elsewhere.toml", &shrunk.text, &registry).unwrap();
     let verdict = moved.run(&registry, moved.seed.unwrap(), Keep::LITTLE).unwrap().verdict;
     assert!(verdict.facts[0].contains("all has arrived"), "{verdict:?}");

@@ -9,9 +9,11 @@
 //! | uniform | changes nothing | |
 //! | biased | makes about half of the faults occur right after a fact | [`bias`] |
 //! | pct | gives nodes priorities and delays the messages of low ones | [`priority`] |
+//! | nearby | shifts the faults of a saved failure | [`nearby`] |
 
 pub mod bias;
 pub mod lessons;
+pub mod nearby;
 pub mod priority;
 pub mod states;
 
@@ -24,10 +26,10 @@ use contract::plan::PlanError;
 use std::borrow::Cow;
 
 impl Scenario {
-    /// The scenario that this seed runs.
+    /// The scenario that this seed of a sweep runs.
     pub fn planned(&self, strategy: Strategy, seed: u64, lessons: &Lessons) -> Cow<'_, Scenario> {
         let change = match strategy {
-            Strategy::Uniform => return Cow::Borrowed(self),
+            Strategy::Uniform | Strategy::Nearby(_) => return Cow::Borrowed(self),
             Strategy::Biased => bias::bias,
             Strategy::Pct => priority::prioritise,
         };
@@ -48,6 +50,7 @@ impl Scenario {
         let mut planned = match strategy {
             Strategy::Uniform => aim.map_or_else(|| self.clone(), |mark| self.aimed(seed, mark)),
             Strategy::Biased | Strategy::Pct => self.planned(strategy, seed, &self.learn(registry)?).into_owned(),
+            Strategy::Nearby(nth) => self.nearby(seed, nth, &self.survey(registry, seed)?),
         };
         if !forks.is_empty() {
             planned.forks = forks.to_vec();

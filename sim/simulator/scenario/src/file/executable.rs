@@ -162,16 +162,25 @@ fn read_path(section: &Section<'_>, key: &str, bases: &[PathBuf]) -> Option<Path
 }
 
 /// A relative path stays relative, but then counts from the current folder.
-fn locate(written: &str, bases: &[PathBuf]) -> Option<PathBuf> {
+pub(super) fn locate(written: &str, bases: &[PathBuf]) -> Option<PathBuf> {
     let found = bases.iter().map(|base| base.join(written)).find(|path| path.exists())?;
     let found = with_real_folder(&found)?;
     if Path::new(written).is_absolute() {
         return Some(found);
     }
-    let current = std::env::current_dir().ok()?;
+    from_here(&found)
+}
+
+/// The path from the current folder.
+pub(super) fn from_here(path: &Path) -> Option<PathBuf> {
+    relative(&std::env::current_dir().ok()?, &with_real_folder(path)?)
+}
+
+/// The way from a folder to a path, which both are absolute.
+pub(super) fn relative(folder: &Path, path: &Path) -> Option<PathBuf> {
     let mut relative = PathBuf::from(".");
-    for above in current.ancestors() {
-        if let Ok(below) = found.strip_prefix(above) {
+    for above in folder.ancestors() {
+        if let Ok(below) = path.strip_prefix(above) {
             return Some(relative.join(below));
         }
         relative.push(Component::ParentDir);

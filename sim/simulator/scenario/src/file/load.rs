@@ -6,13 +6,21 @@ use crate::registry::Registry;
 use crate::units::Bounds;
 use contract::knobs::Knobs;
 use contract::plan::PlanError;
+use std::sync::Arc;
 use textio::input;
 
 impl Scenario {
     /// Reads and checks a file, including whether its plan can be built.
     pub fn load(path: &str, registry: &Registry) -> Result<Scenario, LoadError> {
         match input::source(path) {
-            Ok(source) => Ok(Scenario::parse(path, &source, registry)?),
+            Ok(source) => {
+                let mut scenario = Scenario::parse(path, &source, registry)?;
+                // A whole shrunk file may be replaced by a smaller one, so nothing refers to it.
+                if scenario.origin.is_none() && scenario.expect.signature.is_none() {
+                    scenario.origin = Some(Arc::new(scenario.clone()));
+                }
+                Ok(scenario)
+            }
             Err(error) => {
                 let place =
                     std::env::current_dir().map_or(String::new(), |folder| format!(" (in {})", folder.display()));

@@ -5,8 +5,10 @@ pub mod diagnostic;
 pub mod schema;
 pub mod stamp;
 
+mod allowed;
 pub(crate) mod application;
 mod call;
+mod changes;
 mod date;
 pub mod executable;
 pub mod fork;
@@ -15,6 +17,7 @@ pub mod knob;
 mod like;
 mod load;
 pub(crate) mod model;
+mod origin;
 mod parse;
 pub mod parse_fault;
 pub mod procedure;
@@ -93,7 +96,7 @@ impl Default for Swarm {
 
 /// How the runs of a scenario are chosen.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, ValueEnum, Serialize, Deserialize)]
-#[serde(rename_all = "snake_case")]
+#[serde(into = "String", try_from = "String")]
 pub enum Strategy {
     /// Each seed draws its run independently.
     #[default]
@@ -102,19 +105,42 @@ pub enum Strategy {
     Biased,
     /// Nodes have priorities that change a few times; messages to and from low-priority nodes are delayed.
     Pct,
+    /// The run with this number among those near a saved failure. No sweep chooses it.
+    #[value(skip)]
+    Nearby(u16),
 }
 
 impl Strategy {
-    /// All strategies.
+    /// All strategies of sweeps.
     pub const ALL: [Strategy; 3] = [Strategy::Uniform, Strategy::Biased, Strategy::Pct];
 
-    /// Its name on the command line and in a token.
+    /// Its name on the command line.
     pub fn name(self) -> &'static str {
         match self {
             Strategy::Uniform => "uniform",
             Strategy::Biased => "biased",
             Strategy::Pct => "pct",
+            Strategy::Nearby(_) => "nearby",
         }
+    }
+}
+
+/// As tokens and results state it.
+impl From<Strategy> for String {
+    fn from(strategy: Strategy) -> String {
+        match strategy {
+            Strategy::Nearby(nth) => format!("{}.{nth}", strategy.name()),
+            _ => strategy.name().to_owned(),
+        }
+    }
+}
+
+impl TryFrom<String> for Strategy {
+    type Error = String;
+
+    fn try_from(text: String) -> Result<Strategy, String> {
+        let nearby = text.strip_prefix("nearby.").and_then(|nth| nth.parse().ok()).map(Strategy::Nearby);
+        nearby.or(Strategy::from_str(&text, false).ok()).ok_or_else(|| format!("strategy `{text}` is not known"))
     }
 }
 

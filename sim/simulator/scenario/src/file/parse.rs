@@ -6,7 +6,7 @@ use crate::file::keys::{self, NODES_MAX};
 use crate::file::reader::{Place, Placed, Section};
 use crate::file::settings::WorkloadOptions;
 use crate::file::{
-    Budget, Expect, FaultEntry, Limits, NodeGroup, Scenario, action, application, knob, like, parse_fault,
+    Budget, Expect, FaultEntry, Limits, NodeGroup, Scenario, action, application, knob, like, origin, parse_fault,
 };
 use crate::registry::Registry;
 use crate::units::{self, Bounds};
@@ -28,6 +28,9 @@ pub fn parse(path: &str, source: &str, registry: &Registry) -> Result<(Scenario,
             sink.push(error);
         }
         return Err(wrong(sink.into_sorted()));
+    }
+    if table.get_ref().contains_key(origin::KEY) {
+        return origin::parse(path, source, table.get_ref(), registry);
     }
     if like::is_one(table.get_ref()) {
         return like::parse(path, source, table.get_ref(), registry);
@@ -71,21 +74,26 @@ fn read(path: &str, source: &str, top: &Section<'_>) -> Scenario {
         ..Scenario::default()
     };
     super::settings::read(top, &mut scenario);
-    read_request_span(top, &mut scenario);
+    read_limits_and_faults(top, &mut scenario);
+    super::program::read(top, &mut scenario);
+    application::complete(top, &mut scenario);
+    super::steps::read(top, &mut scenario);
+    scenario.migrate();
+    scenario
+}
+
+/// Completes what `settings::read` has read, and adds the faults.
+pub(super) fn read_limits_and_faults(top: &Section<'_>, scenario: &mut Scenario) {
+    read_request_span(top, scenario);
     for (name, keys) in [("machines", keys::MACHINES), ("network", keys::NETWORK), ("disk", keys::DISK)] {
         let Some(section) = top.section(name) else { continue };
         let said = keys.iter().filter(|key| key.field.is_some() && section.get(key.name).is_some());
         scenario.hardware.said.extend(said.map(|key| key.name));
     }
     check_limits(top, &scenario.limits);
-    read_damage(top, &mut scenario);
-    scenario.faults = read_slots(top, &mut scenario);
-    check_host(top, &scenario);
-    super::program::read(top, &mut scenario);
-    application::complete(top, &mut scenario);
-    super::steps::read(top, &mut scenario);
-    scenario.migrate();
-    scenario
+    read_damage(top, scenario);
+    scenario.faults = read_slots(top, scenario);
+    check_host(top, scenario);
 }
 
 /// Reads the lower end of `limits.requests`. An invalid span has already been reported.
@@ -128,7 +136,7 @@ pub(super) fn read_title(top: &Section<'_>) -> String {
     top.read("title").unwrap_or_default()
 }
 
-fn read_forks(top: &Section<'_>) -> Vec<Fork> {
+pub(super) fn read_forks(top: &Section<'_>) -> Vec<Fork> {
     let Some((text, place)) = top.name("forks") else { return Vec::new() };
     fork::parse(text).unwrap_or_else(|why| {
         let help = "as in \"1500000000.7+2000000000.8\"".to_owned();
@@ -137,7 +145,7 @@ fn read_forks(top: &Section<'_>) -> Vec<Fork> {
     })
 }
 
-fn read_nodes(top: &Section<'_>) -> Vec<NodeGroup> {
+pub(super) fn read_nodes(top: &Section<'_>) -> Vec<NodeGroup> {
     let Some(value) = top.get("nodes") else { return Vec::new() };
     let Some(table) = top.open("nodes", value, &[]) else { return Vec::new() };
     if table.entries().next().is_none() {
@@ -187,7 +195,7 @@ fn system_role(table: &Section<'_>, name: &str, place: Place) -> Option<Role> {
     None
 }
 
-fn read_knobs(top: &Section<'_>, groups: &mut [NodeGroup]) {
+pub(super) fn read_knobs(top: &Section<'_>, groups: &mut [NodeGroup]) {
     let Some(tables) = top.get("knobs").and_then(|value| top.open("knobs", value, &[])) else { return };
     for (name, place, value) in tables.entries() {
         let Some(role) = system_role(&tables, name, place.clone()) else { continue };
@@ -202,7 +210,7 @@ fn read_knobs(top: &Section<'_>, groups: &mut [NodeGroup]) {
     }
 }
 
-fn read_workloads(top: &Section<'_>, groups: &mut Vec<NodeGroup>) {
+pub(super) fn read_workloads(top: &Section<'_>, groups: &mut Vec<NodeGroup>) {
     for section in top.sections("workload", keys::WORKLOAD) {
         section.required("name");
         let Some((name, place)) = section.name("name") else { continue };

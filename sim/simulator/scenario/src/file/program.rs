@@ -10,12 +10,13 @@ use crate::file::{Program, Scenario};
 use crate::programs::template;
 use crate::programs::template::Node;
 use contract::program::{Contents, ProgramSpec, directories_above};
+use std::collections::BTreeMap;
 use std::net::Ipv4Addr;
 use std::path::{Path, PathBuf};
 use textio::input;
 use xxhash_rust::xxh3::xxh3_64_with_seed;
 
-/// The most bytes in all files of a scenario. A shrunk scenario contains them, and must still be readable.
+/// The most bytes in all files of a scenario. A recording contains them, and must still be readable.
 const FILES_MAX: usize = 4 << 20;
 /// Linux has the same limit on an argument or a variable.
 const TEXT_MAX: usize = 128 << 10;
@@ -24,7 +25,7 @@ pub(super) fn read(top: &Section<'_>, scenario: &mut Scenario) {
     let Some(tables) = top.get("program").and_then(|value| top.open("program", value, &[])) else { return };
     let roles: Vec<&str> = scenario.groups.iter().map(|group| group.role.name).collect();
     let nodes = roles.iter().map(|role| Node::new(role, 0, Ipv4Addr::UNSPECIFIED)).collect();
-    let mut reader = Reader { top, scenario, nodes, room: FILES_MAX, missing: Vec::new() };
+    let mut reader = Reader { top, scenario, nodes, room: FILES_MAX, missing: Vec::new(), copied: BTreeMap::new() };
     let mut needs = Vec::new();
     let mut shared = ProgramSpec::default();
     reader.read_env(top, &mut shared);
@@ -44,13 +45,13 @@ pub(super) fn read(top: &Section<'_>, scenario: &mut Scenario) {
             reader.scenario.names_files = true;
         }
         program.executable = executable.map(Into::into);
-        let missing = std::mem::take(&mut reader.missing);
+        let (missing, copied) = (std::mem::take(&mut reader.missing), std::mem::take(&mut reader.copied));
         let options = ProgramOptions::read(&section, &[]);
         if let Some(command) = section.get("setup").filter(|_| options.setup.is_some()) {
             reader.text("`setup`", command);
         }
         needs.extend(section.get("setup_needs").map(|value| (group, value.span())));
-        reader.scenario.groups[group].program = Some(Program { spec: program.into(), missing, options });
+        reader.scenario.groups[group].program = Some(Program { spec: program.into(), missing, copied, options });
     }
     for (group, place) in needs {
         reader.check_needs(group, place);
@@ -66,13 +67,18 @@ struct Reader<'r, 'a> {
     room: usize,
     /// The files of the current program whose `fallback` is used.
     missing: Vec<String>,
+    /// Those that were read.
+    copied: BTreeMap<String, PathBuf>,
 }
 
 impl<'a> Reader<'_, 'a> {
+    fn bases(&self) -> Vec<PathBuf> {
+        let Scenario { path, expect, .. } = &*self.scenario;
+        executable::bases(path.as_ref(), expect.signature.is_some(), expect.origin.as_deref())
+    }
+
     fn read_executable(&self, section: &Section<'a>, group: usize) -> Option<Executable> {
-        let Scenario { path, expect, groups, .. } = &*self.scenario;
-        let bases = executable::bases(path.as_ref(), expect.signature.is_some(), expect.origin.as_deref());
-        let mut executable = executable::read(section, &groups[group].role, &bases)?;
+        let mut executable = executable::read(section, &self.scenario.groups[group].role, &self.bases())?;
         let mut numbers = executable.draws.clone();
         numbers.insert("id".to_owned(), 0);
         executable.application = application::read(section, executable.kind, |key, value| {
@@ -133,15 +139,14 @@ impl<'a> Reader<'_, 'a> {
             };
             if let Some(other) = clash(program, &path) {
                 self.reject(&format!("`{written}` clashes with the file `/{other}`"), place, "rename one of them");
-            } else if let Some(contents) = self.contents(value, executable.and_then(|it| it.sources.get(&path))) {
+            } else if let Some(contents) = self.contents(value, &path, executable) {
                 self.check_contents(&contents, value.span());
                 program.files.insert(path, contents);
             }
         }
     }
 
-    /// `source` is where the file of an executable was found.
-    fn contents(&mut self, value: &'a Placed<'a>, source: Option<&PathBuf>) -> Option<Contents> {
+    fn contents(&mut self, value: &'a Placed<'a>, target: &str, executable: Option<&Executable>) -> Option<Contents> {
         if let Some(text) = value.get_ref().as_str() {
             return Some(Contents::Template(text.to_owned()));
         }
@@ -163,13 +168,20 @@ impl<'a> Reader<'_, 'a> {
         }
         let (name, place) = section.name("from")?;
         let beside = || Path::new(&self.scenario.path).parent().unwrap_or(Path::new("")).join(name);
-        let path = source.cloned().unwrap_or_else(beside);
+        let found = match executable {
+            Some(executable) => executable.sources.get(target).cloned(),
+            None => self.scenario.expect.signature.as_ref().and_then(|_| executable::locate(name, &self.bases())),
+        };
+        let path = found.unwrap_or_else(beside);
         let bytes = match section.name("fallback") {
             Some((text, _)) if !path.exists() => {
                 self.missing.push(name.to_owned());
                 text.into()
             }
-            _ => self.load(&path, place)?,
+            _ => {
+                self.copied.insert(target.to_owned(), path.clone());
+                self.load(&path, place)?
+            }
         };
         Some(if is_raw { Contents::Bytes(bytes.into()) } else { contents_of(&bytes) })
     }
@@ -264,8 +276,9 @@ pub fn contents_of(bytes: &[u8]) -> Contents {
     }
 }
 
-/// The table of a role. It contains the files, so that the scenario can be moved.
-pub fn write(role: &str, program: &ProgramSpec) -> String {
+/// The table of a role. It contains the files of a function, so that the scenario can be moved, apart from those that it
+/// is to take `from` this machine.
+pub fn write(role: &str, program: &ProgramSpec, from: &BTreeMap<String, PathBuf>) -> String {
     let executable = program.executable.as_deref();
     let mut text = format!("\n[program.{}]\n", key(role));
     text.extend(executable.map(|it| application::write(&it.application) + &executable::write(it)));
@@ -277,7 +290,7 @@ pub fn write(role: &str, program: &ProgramSpec) -> String {
     }
     for (path, contents) in &program.files {
         let key = format!("files.{}", key(&format!("/{path}")));
-        if let Some(source) = executable.and_then(|it| it.sources.get(path)) {
+        if let Some(source) = executable.and_then(|it| it.sources.get(path)).or(from.get(path)) {
             text += &write_reference(&key, source, contents);
             continue;
         }
@@ -294,14 +307,11 @@ pub fn write(role: &str, program: &ProgramSpec) -> String {
     text
 }
 
-/// The file of an executable may be its code, and a fix of that must reach a shrunk scenario.
+/// Such a file may be code that will be fixed, or a secret.
 fn write_reference(key: &str, source: &Path, contents: &Contents) -> String {
     let mut text = format!("{key}.from = {}\n", quoted(&source.to_string_lossy()));
     if !matches!(contents, Contents::Template(_)) {
         text += &format!("{key}.raw = true\n");
-    }
-    if let Contents::Template(copy) = contents_of(contents.as_bytes()) {
-        text += &format!("{key}.fallback = {}\n", quoted(&copy));
     }
     text
 }

@@ -23,10 +23,11 @@ const MARK: &str = r"^[a-z0-9_]+(\.[a-z0-9_]+)+$";
 
 /// The schema of a whole file.
 pub fn schema(registry: &Registry) -> Value {
-    let mut schema = table(keys::TOP, &["title"], registry);
+    let mut schema = table(keys::TOP, &[], registry);
+    schema["anyOf"] = json!([{ "required": ["title"] }, { "required": [super::origin::KEY] }]);
     schema["if"] = json!({ "required": ["like"] });
     schema["then"] = json!({ "required": ["expect"], "propertyNames": { "enum": keys::BESIDE_LIKE } });
-    schema["else"] = json!({ "required": ["nodes"] });
+    schema["else"] = json!({ "anyOf": [{ "required": ["nodes"] }, { "required": [super::origin::KEY] }] });
     schema["$schema"] = json!("https://json-schema.org/draft/2020-12/schema");
     schema["title"] = json!("Stormproof scenario");
     schema

@@ -79,6 +79,9 @@ settings! {
     title: Form::Text, "What the scenario tests, in one sentence. Required unless a program has a shell command.";
     like: Form::File,
         "Reuses another scenario, and switches a planted defect on in it. The path starts at this file's folder.";
+    shrunk_from: Form::File,
+        "Written by `shrink`: the scenario that has the programs, and every key that this file leaves out. The path starts \
+         at any folder above this file or above the current one.";
     nodes: Form::Counts,
         "The number of nodes of each server role, as role = count or role = range. A role with a `command` has \
          one node if it is left out here.";
@@ -222,7 +225,8 @@ settings! {
     caught_by: Form::Name(Vocabulary::Oracle), "The oracle that must catch the defect.";
     panic: Form::Text, "A panic of a child actor or a program does not fail the run if its message contains this text.";
     signature: Form::Text, "The failure that this file reproduces; `replay` says whether it is still the same.";
-    origin: Form::Text, "The scenario that this one was shrunk from, for `explain --guess` and `sweep --changed`.";
+    origin: Form::Text,
+        "For a file without `shrunk_from`: the scenario that it comes from, for `explain --guess` and `sweep --changed`.";
 }
 
 /// Declares a table that a scenario may have many times. Each entry has options of its own.

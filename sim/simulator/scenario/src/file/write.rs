@@ -10,7 +10,7 @@ use crate::file::settings::{
 };
 use crate::file::slot::{ActionOptions, ActionSpec, Setting};
 use crate::file::value::{Row, Value, names, numbers, quoted, shown};
-use crate::file::{EntryKind, FaultEntry, NodeGroup, Scenario, Swarm, fork, knob, program, steps};
+use crate::file::{EntryKind, FaultEntry, NodeGroup, Scenario, Swarm, executable, fork, knob, program, steps};
 use crate::units::Bounds;
 use contract::NodeId;
 use contract::plan::RoleKind;
@@ -29,11 +29,11 @@ pub struct Comments {
 impl Scenario {
     /// The text of its file.
     pub fn text(&self) -> String {
-        self.commented_text(&Comments::default(), &[])
+        self.commented_text(&Comments::default(), &[]) + &self.programs_text(false)
     }
 
-    /// The text of its file, with comments, and one above each of the listed steps.
-    pub fn commented_text(&self, comments: &Comments, step_comments: &[Vec<String>]) -> String {
+    /// The text of its file up to the programs, with comments, and one above each of the listed steps.
+    pub(super) fn commented_text(&self, comments: &Comments, step_comments: &[Vec<String>]) -> String {
         let mut text = String::new();
         comment(&mut text, &comments.head);
         let (systems, workloads): (Vec<&NodeGroup>, Vec<&NodeGroup>) =
@@ -64,29 +64,30 @@ impl Scenario {
         for group in workloads {
             table(&mut text, "[[workload]]", workload_rows(group).chain(knobs(group)));
         }
+        self.write_faults(&mut text, comments);
+        table(&mut text, "[budget]", budget_rows(self));
+        table(&mut text, "[swarm]", swarm_rows(self));
+        table(&mut text, "[expect]", expect_rows(self));
+        text
+    }
+
+    pub(super) fn write_faults(&self, text: &mut String, comments: &Comments) {
         for (index, fault) in self.faults.iter().enumerate() {
             text.push('\n');
-            comment(&mut text, comments.faults.get(index).map_or(&[], Vec::as_slice));
+            comment(text, comments.faults.get(index).map_or(&[], Vec::as_slice));
             text.push_str(if fault.procedure().is_some() { "[[operator]]\n" } else { "[[fault]]\n" });
-            table(&mut text, "", self.slot_rows(fault));
+            table(text, "", self.slot_rows(fault));
         }
-        table(&mut text, "[budget]", budget_rows(self));
-        table(&mut text, "[swarm]", fields(self, SwarmOptions::rows, |_| self.swarm != Swarm::default()));
-        let expect = &self.expect;
-        let rows = [
-            ("oracles", (!expect.oracles.is_empty()).then(|| names(&expect.oracles))),
-            ("reached", (!expect.reached.is_empty()).then(|| names(&expect.reached))),
-            ("defect", expect.defect.map(quoted)),
-            ("caught_by", expect.caught_by.map(quoted)),
-            ("panic", expect.panic.as_deref().map(quoted)),
-            ("signature", expect.signature.as_deref().map(quoted)),
-            ("origin", expect.origin.as_deref().map(quoted)),
-        ];
-        table(&mut text, "[expect]", rows.into_iter().chain(ExpectOptions::rows(self)));
-        // These come last, because their files may be long.
+    }
+
+    /// These come last, because their files may be long. A text that users share copies no file of this machine.
+    pub(super) fn programs_text(&self, is_shared: bool) -> String {
+        let mut text = String::new();
         for group in &self.groups {
             let Some(program) = &group.program else { continue };
-            text += &program::write(group.role.name, &program.spec);
+            let from = program.copied.iter().filter(|_| is_shared);
+            let from = from.filter_map(|(target, source)| Some((target.clone(), executable::from_here(source)?)));
+            text += &program::write(group.role.name, &program.spec, &from.collect());
             table(&mut text, "", program.options.rows());
         }
         text
@@ -159,7 +160,25 @@ impl Scenario {
     }
 }
 
-fn step_list(text: &mut String, scenario: &Scenario, comments: &[Vec<String>]) {
+pub(super) fn swarm_rows(scenario: &Scenario) -> Vec<Row> {
+    fields(scenario, SwarmOptions::rows, |_| scenario.swarm != Swarm::default())
+}
+
+pub(super) fn expect_rows(scenario: &Scenario) -> Vec<Row> {
+    let expect = &scenario.expect;
+    let rows = [
+        ("oracles", (!expect.oracles.is_empty()).then(|| names(&expect.oracles))),
+        ("reached", (!expect.reached.is_empty()).then(|| names(&expect.reached))),
+        ("defect", expect.defect.map(quoted)),
+        ("caught_by", expect.caught_by.map(quoted)),
+        ("panic", expect.panic.as_deref().map(quoted)),
+        ("signature", expect.signature.as_deref().map(quoted)),
+        ("origin", expect.origin.as_deref().map(quoted)),
+    ];
+    rows.into_iter().chain(ExpectOptions::rows(scenario)).collect()
+}
+
+pub(super) fn step_list(text: &mut String, scenario: &Scenario, comments: &[Vec<String>]) {
     let Some(listed) = scenario.steps() else { return };
     let names = scenario.node_names();
     text.push_str("\nsteps = [\n");
@@ -213,12 +232,12 @@ fn settings(scenario: &Scenario, settings: &[Setting]) -> Option<String> {
 }
 
 /// Numbers by role, as an inline table; `None` if there are none.
-fn counts(roles: impl Iterator<Item = (&'static str, Bounds)>) -> Option<String> {
+pub(super) fn counts(roles: impl Iterator<Item = (&'static str, Bounds)>) -> Option<String> {
     let counts: Vec<String> = roles.map(|(role, count)| format!("{role} = {}", numbers(count))).collect();
     (!counts.is_empty()).then(|| format!("{{ {} }}", counts.join(", ")))
 }
 
-fn comment(text: &mut String, lines: &[String]) {
+pub(super) fn comment(text: &mut String, lines: &[String]) {
     for line in lines {
         text.push_str(if line.is_empty() { "#" } else { "# " });
         // A panic's message may hold anything, and a line break would end the comment.
@@ -228,7 +247,7 @@ fn comment(text: &mut String, lines: &[String]) {
 }
 
 /// Writes a table with its heading, if it has one; writes nothing for an empty table.
-fn table(text: &mut String, heading: &str, rows: impl IntoIterator<Item = Row>) {
+pub(super) fn table(text: &mut String, heading: &str, rows: impl IntoIterator<Item = Row>) {
     let rows: Vec<String> = rows.into_iter().filter_map(|(key, value)| Some(format!("{key} = {}\n", value?))).collect();
     if !heading.is_empty() && !rows.is_empty() {
         // Writing to a string cannot fail.

@@ -1,12 +1,12 @@
 //! Turns the end of a run, and what its oracles found, into a verdict.
 
-use super::{LIVE, TOO_LONG, Verdict, is_usual};
+use super::{LIVE, TOO_LONG, Verdict};
 use crate::engine::{End, Engine, Phase};
 use crate::failure::blame::Blame;
 use crate::failure::exit::Exit;
 use crate::failure::panics::{Caught, Interruption, without_numbers};
 use crate::failure::undecided::how_to_decide;
-use crate::file::Scenario;
+use crate::file::{Scenario, Strategy};
 use crate::judge::Judge;
 use crate::judge::tested::Tested;
 use crate::programs::host_files;
@@ -183,7 +183,8 @@ impl Scenario {
 
     /// The slot and the kind of each fault that has `at`. A strategy scripts faults of its own, which may well miss.
     pub(crate) fn scripted_faults(&self) -> impl Iterator<Item = (usize, FaultKind)> {
-        let faults = self.faults.iter().enumerate().filter(|_| is_usual(&self.strategy));
+        let is_own = matches!(self.strategy, Strategy::Uniform | Strategy::Nearby(_));
+        let faults = self.faults.iter().enumerate().filter(move |_| is_own);
         let scripted = faults.filter(|(_, fault)| fault.scripted && !fault.is_disabled());
         scripted.filter_map(|(slot, fault)| Some((slot, fault.fault_kind()?)))
     }

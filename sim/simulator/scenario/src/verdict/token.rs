@@ -9,7 +9,6 @@
 use crate::file::stamp::Stamp;
 use crate::file::{Fork, Scenario, Strategy, fork};
 use crate::registry::Registry;
-use clap::ValueEnum;
 use std::fmt;
 
 /// Identifies one run and its result.
@@ -95,7 +94,7 @@ impl Token {
             hash: u32::from_str_radix(&hash, 16).map_err(|_| bad("hash", &hash))?,
             seed: seed.parse().map_err(|_| bad("seed", &seed))?,
             strategy: by.map_or(Ok(Strategy::default()), |name| {
-                Strategy::from_str(&name, false).map_err(|_| format!("the token's strategy `{name}` is not known"))
+                Strategy::try_from(name).map_err(|why| format!("the token's {why}"))
             })?,
             aim,
             forks: forks.map_or(Ok(Vec::new()), |path| fork::parse(&path))?,
@@ -164,7 +163,7 @@ impl fmt::Display for Token {
         let Token { path, hash, seed, fingerprint, stamp, .. } = self;
         write!(f, "{PREFIX}{path}:hash={hash:08x}:seed={seed}")?;
         if self.strategy != Strategy::default() {
-            write!(f, ":by={}", self.strategy.name())?;
+            write!(f, ":by={}", String::from(self.strategy))?;
         }
         if let Some(mark) = &self.aim {
             write!(f, ":aim={mark}")?;
@@ -193,6 +192,7 @@ mod tests {
             for (strategy, forks) in [
                 (Strategy::Uniform, Vec::new()),
                 (Strategy::Pct, Vec::new()),
+                (Strategy::Nearby(7), Vec::new()),
                 (Strategy::Biased, vec![Fork { at: Time(12), seed: 3 }, Fork { at: Time(13), seed: u64::MAX }]),
             ] {
                 for (host_files, inputs) in [(None, None), (Some("a-3Zz_".to_owned()), None), (None, Some(0xcafe))] {

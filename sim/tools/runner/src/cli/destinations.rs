@@ -30,9 +30,9 @@ pub fn files(command: &str, args: &ArgMatches) -> Vec<PathBuf> {
     if command == "explain" && named.is_empty() && !only_prints() { vec!["explain.html".into()] } else { named }
 }
 
-/// The files that a scenario was read from.
-pub fn sources(scenario: &Scenario) -> impl Iterator<Item = &Path> {
-    std::iter::once(&scenario.path).chain(&scenario.like).map(Path::new)
+/// The files that a scenario was read from, and those that it names.
+pub fn sources(scenario: &Scenario) -> Vec<PathBuf> {
+    [vec![scenario.path.clone().into()], scenario.input_files()].concat()
 }
 
 impl Session<'_, '_> {
@@ -45,15 +45,29 @@ impl Session<'_, '_> {
         output::check(path).map_err(|error| unwritable(path, &error))
     }
 
-    /// Refuses to continue if an output would replace a file of this scenario.
+    /// Refuses to continue if an output would replace a file of this scenario, or one that its nodes may read.
     pub(super) fn protect(&self, scenario: &Scenario) -> Result<(), Error> {
-        for input in sources(scenario) {
-            if self.destinations.iter().any(|path| output::overwrites(path, input)) {
+        let inputs = sources(scenario);
+        for path in &self.destinations {
+            let named = inputs.iter().find(|input| output::overwrites(path, input));
+            if let Some(input) = named.or(Some(path).filter(|path| self.is_of_project(path, scenario))) {
                 let why = format!("an output would overwrite the input {}; name another file", input.display());
                 return Err(Error::usage(why));
             }
         }
         Ok(())
+    }
+
+    /// Whether nodes may read this file, and it is no earlier result. Results usually lie in the project too.
+    fn is_of_project(&self, path: &Path, scenario: &Scenario) -> bool {
+        let Ok(real) = path.canonicalize() else { return false };
+        let contains = |folder: &&Path| folder.canonicalize().is_ok_and(|folder| real.starts_with(folder));
+        let is_result = || match path.extension().and_then(|it| it.to_str()) {
+            Some("html" | "json" | "md" | "recording" | "xml") => true,
+            _ => Scenario::load(&path.to_string_lossy(), self.registry).is_ok_and(|it| it.saved_seed().is_some()),
+        };
+        let has_contents = real.metadata().is_ok_and(|it| it.is_file() && it.len() > 0);
+        has_contents && scenario.input_folders().iter().any(contains) && !is_result()
     }
 }
 

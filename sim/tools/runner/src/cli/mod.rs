@@ -256,7 +256,7 @@ impl Session<'_, '_> {
             LoadError::Wrong(errors) => self.invalid(*errors),
         })?;
         self.protect(&scenario)?;
-        for warning in scenario.fallback_warnings().into_iter().chain(scenario.stamp_warning()) {
+        for warning in scenario.load_warnings() {
             self.console.note(format!("warning: {warning}"));
         }
         Ok(scenario)

@@ -50,7 +50,7 @@ pub fn shrunk(session: &mut Session<'_, '_>, file: &Path, shrunk: &Shrunk, out: 
     // `shrunk.seed` is that of the original run. The search may have moved to another.
     let seed = scenario.seed.unwrap_or(shrunk.seed);
     let expected = Expected { seed, signature: Some(&shrunk.signature), fingerprint: None };
-    write(session, file, &scenario, &shrunk.text, expected)
+    write(session, file, &scenario, &scenario.text(), expected)
 }
 
 /// Reads a scenario's text again. Fails if the file has changed since it was loaded.

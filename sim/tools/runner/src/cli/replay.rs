@@ -1,7 +1,7 @@
 //! `stormproof replay`: repeats a run, says whether it still fails the same way, and compares it with a recording.
 
-use super::{Error, Outcome, Session, run, stored_run};
-use crate::console::Tone;
+use super::{Error, Outcome, Session, listen_for_interrupt, run, stored_run};
+use crate::console::{Console, Tone};
 use crate::real::Inputs;
 use clap::Args;
 use explain::recording::{self, Recording};
@@ -12,9 +12,9 @@ use scenario::stored_run::StoredRun;
 use scenario::token::Token;
 use scenario::units::counted;
 use scenario::verdict::hex;
-use scenario::{Blame, Finished, Scenario, Verdict};
-use search::INPUTS;
+use scenario::{Blame, Exit, Finished, Scenario, Verdict, parallel};
 use search::sweep::findings::MINIMAL;
+use search::{INPUTS, Retry};
 use serde_json::json;
 use std::io::Read;
 use std::path::Path;
@@ -83,9 +83,22 @@ pub fn replay(session: &mut Session<'_, '_>, args: &ReplayArgs) -> Outcome {
     let verdict = &finished.verdict;
     let divergence = recording.as_ref().and_then(|recording| recording.divergence(scenario, &finished.world));
     warn_of_changed_files(session, &earlier, &finished);
-    let (word, sentence) = compare(&earlier.run, verdict);
+    let (mut word, mut sentence) = compare(&earlier.run, verdict);
+    let retry = if word == "gone" { retry(session, &earlier, args)? } else { Retry::default() };
+    if let Some((near, _)) = &retry.failure {
+        return report_nearby(session, args, near, seed, &retry);
+    } else if word == "gone" {
+        (word, sentence) = (if retry.is_incomplete { "unknown" } else { word }, retry.sentence());
+    }
+    let exit = if retry.is_incomplete { Exit::Vacuous } else { verdict.exit };
+    if let Some(warning) = retry.warning() {
+        session.console.note(warning);
+    }
     if args.json {
         let mut object = verdict.object();
+        if retry.runs > 0 {
+            object["nearby_runs"] = retry.runs.into();
+        }
         if recording.is_some() {
             object["failure"] = word.into();
             object["same_fingerprint"] = (verdict.fingerprint == earlier.run.fingerprint).into();
@@ -93,34 +106,70 @@ pub fn replay(session: &mut Session<'_, '_>, args: &ReplayArgs) -> Outcome {
         }
         session.console.say(object);
         run::report_correction(session, &earlier.run, verdict, true);
-        return Ok(verdict.exit);
+        return Ok(exit);
     }
     run::report(session, &finished, verdict, false, args.trace);
-    let console = &mut *session.console;
-    console.say(format!("\n{sentence}"));
-    match (earlier.run.fingerprint, verdict.fingerprint.map(hex)) {
+    session.console.say(format!("\n{sentence}"));
+    report_differences(session.console, &earlier.run, verdict, recording.as_ref(), divergence.map(|it| it.lines()));
+    run::report_correction(session, &earlier.run, verdict, false);
+    Ok(exit)
+}
+
+/// A saved run may pass only because a change has moved its timing.
+fn retry(session: &mut Session<'_, '_>, earlier: &Earlier, args: &ReplayArgs) -> Result<Retry, Error> {
+    if earlier.scenario.has_executables() && !args.json {
+        session.console.note("the saved run passes; trying it with shifted faults and other schedules");
+    }
+    let (interrupt, limit) = (listen_for_interrupt()?, args.limit.start());
+    let Earlier { scenario, run, .. } = earlier;
+    Ok(Retry::after_pass(scenario, session.registry, run, &limit, parallel::threads(None), &interrupt.asked))
+}
+
+/// Reports the nearby run that still fails, in place of the saved one.
+fn report_nearby(
+    session: &mut Session<'_, '_>,
+    args: &ReplayArgs,
+    near: &Scenario,
+    seed: u64,
+    retry: &Retry,
+) -> Outcome {
+    let finished = run::one(session, near, seed, true, Keep::of(args.trace), None, &args.limit.start())?;
+    let verdict = &finished.verdict;
+    if args.json {
+        let mut object = verdict.object();
+        object["failure"] = "same".into();
+        object["nearby_runs"] = retry.runs.into();
+        session.console.say(object);
+    } else {
+        run::report(session, &finished, verdict, false, args.trace);
+        session.console.say(format!("\n{}\nreplay: {}", retry.sentence(), verdict.replay()));
+    }
+    Ok(verdict.exit)
+}
+
+fn report_differences(
+    console: &mut Console<'_>,
+    earlier: &StoredRun,
+    verdict: &Verdict,
+    recording: Option<&Recording>,
+    divergence: Option<Vec<String>>,
+) {
+    match (earlier.fingerprint, verdict.fingerprint.map(hex)) {
         (Some(before), Some(now)) if hex(before) == now => console.say(format!("the fingerprint is equal: {now}")),
         (Some(before), Some(now)) => {
-            let cause = if earlier.run.stamp == Stamp::CURRENT { "; the code or the scenario has changed" } else { "" };
+            let cause = if earlier.stamp == Stamp::CURRENT { "; the code or the scenario has changed" } else { "" };
             console.say(format!("the fingerprint differs: {} then, {now} now{cause}", hex(before)));
         }
         _ => {}
     }
-    if let Some(divergence) = divergence {
-        for line in divergence.lines() {
+    if let Some(lines) = divergence {
+        for line in lines {
             console.say_as(Tone::Doubtful, line);
         }
-    } else if let Some(Recording { samples, events, .. }) = &recording {
+    } else if let Some(Recording { samples, events, .. }) = recording {
         let compared = format!("{} of {}", samples.all.len(), counted(events, "event"));
         console.say(format!("the run is the recorded one, event by event: {compared} compared"));
     }
-    if word == "gone" {
-        let origin = scenario.expect.origin.as_ref().unwrap_or(&scenario.path);
-        console
-            .say(format!("an unrelated change can also make one run pass: confirm the fix with a sweep of {origin}"));
-    }
-    run::report_correction(session, &earlier.run, verdict, false);
-    Ok(verdict.exit)
 }
 
 fn warn_of_changed_files(session: &mut Session<'_, '_>, earlier: &Earlier, finished: &Finished) {

@@ -11,7 +11,7 @@ use search::shrink::{self, Options, Progress, Shrunk};
 use serde_json::json;
 use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};
-use textio::input;
+use textio::{input, output};
 
 #[derive(Args)]
 pub struct ShrinkArgs {
@@ -85,7 +85,9 @@ pub fn shrink(session: &mut Session<'_, '_>, args: &ShrinkArgs) -> Outcome {
 fn chosen(session: &mut Session<'_, '_>, args: &ShrinkArgs) -> Result<(Scenario, u64), Error> {
     session.destinations.retain(|path| Some(path) != args.out.as_ref());
     let (scenario, seed) = session.chosen(&args.run)?;
-    if scenario.saved_seed().is_none() || scenario.needs_other_files() {
+    let is_in_place = args.out.as_ref().is_some_and(|out| output::overwrites(out, Path::new(&scenario.path)));
+    let is_all_written = scenario.shrunk_from().is_some() || !scenario.needs_other_files();
+    if !(is_in_place && scenario.saved_seed().is_some() && is_all_written) {
         session.destinations.extend(args.out.clone());
         session.protect(&scenario)?;
     }

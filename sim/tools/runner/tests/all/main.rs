@@ -31,6 +31,7 @@ mod recording;
 mod regressions;
 mod reproductions;
 mod resume;
+mod saved;
 mod shrink;
 mod stored;
 mod stuck;

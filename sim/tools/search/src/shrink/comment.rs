@@ -13,12 +13,12 @@ use scenario::{Finished, Scenario};
 const WIDTH: usize = 116;
 
 /// The file with its comments; `last` is the run of the shrunk scenario.
-pub(super) fn text(origin: &Scenario, shrunk: &Shrunk, last: &Finished, taken: &[Step]) -> String {
+pub(super) fn text(shrunk: &Shrunk, last: &Finished, taken: &[Step]) -> String {
     let faults = (0..shrunk.scenario.faults.len()).map(|slot| fault(&shrunk.scenario, last, slot as u32)).collect();
-    let comments = Comments { head: head(origin, shrunk, last), faults };
+    let comments = Comments { head: head(shrunk, last), faults };
     let listed = shrunk.scenario.steps().unwrap_or_default();
     let steps: Vec<Vec<String>> = listed.iter().map(|listed| step(listed, taken)).collect();
-    shrunk.scenario.commented_text(&comments, &steps)
+    shrunk.scenario.shrunk_text(&comments, &steps)
 }
 
 fn step(listed: &Step, taken: &[Step]) -> Vec<String> {
@@ -45,7 +45,7 @@ pub fn stall(origin: &Scenario, is_stuck: Option<bool>) -> String {
     }
 }
 
-fn head(origin: &Scenario, shrunk: &Shrunk, last: &Finished) -> Vec<String> {
+fn head(shrunk: &Shrunk, last: &Finished) -> Vec<String> {
     let mut lines = vec![format!("Fails: {}", shrunk.signature)];
     lines.extend(last.verdict.facts.iter().flat_map(|fact| wrapped(fact)));
     lines.extend(shrunk.stall.as_deref().into_iter().flat_map(wrapped));
@@ -57,7 +57,7 @@ fn head(origin: &Scenario, shrunk: &Shrunk, last: &Finished) -> Vec<String> {
             _ => sizes.push(format!("{name} {before} -> {after}")),
         }
     }
-    lines.extend(wrapped(&format!("Shrunk from {}, seed {}: {}.", origin.path, shrunk.seed, sizes.join(", "))));
+    lines.extend(wrapped(&format!("Shrunk from seed {}: {}.", shrunk.seed, sizes.join(", "))));
     let runs = counted(shrunk.runs, "run");
     lines.extend(wrapped(&if shrunk.minimal {
         let work = if shrunk.scenario.steps().is_some() { "step" } else { "last request" };

@@ -271,7 +271,7 @@ fn finish(
     shrunk.after = Size { events: if shrunk.stall.is_some() { shrunk.after.events } else { size.events }, ..size };
     limit.diagnose_disk(&shrunk.scenario, registry, &mut last);
     shrunk.disk.clone_from(&last.verdict.disk);
-    shrunk.text = comment::text(origin, &shrunk, &last, taken);
+    shrunk.text = comment::text(&shrunk, &last, taken);
     let read = Scenario::parse(&origin.path, &shrunk.text, registry);
     shrunk.scenario = read.map_err(|errors| lost(errors.render(false)))?;
     let drawn = shrunk.scenario.draw(seed, Keep::LITTLE.trace, false).map_err(unbuilt)?;

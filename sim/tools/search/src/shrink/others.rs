@@ -30,7 +30,7 @@ impl OtherFailure {
             format!("Fails: {}", self.signature),
             "Met while another failure was shrunk. It is not minimal: `shrink` takes it further.".to_owned(),
         ];
-        self.scenario.commented_text(&Comments { head, faults: Vec::new() }, &[])
+        self.scenario.shrunk_text(&Comments { head, faults: Vec::new() }, &[])
     }
 }
 

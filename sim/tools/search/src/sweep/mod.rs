@@ -32,6 +32,7 @@ pub mod queue;
 pub mod ran;
 pub mod reach;
 pub mod recipe;
+mod regressions;
 pub mod reports;
 mod schedule;
 pub mod tally;
@@ -217,6 +218,7 @@ impl Totals<'_> {
                 (options.changed.is_some() && has_searched).then_some("the time went to other scenarios of the change")
             };
         }
+        regressions::retry(&sweep.recipes, &sweep.schedule, &mut tallies, options);
         extra_runs::look_for_growth(&sweep.recipes, &mut tallies, options);
         tallies
     }

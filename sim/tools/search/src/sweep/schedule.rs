@@ -116,6 +116,11 @@ impl Schedule {
         self.shard.of(self.ranges[index].clone()).next().is_some()
     }
 
+    /// Whether this is the first seed of the scenario with this index, in this shard.
+    pub fn begins_with(&self, index: usize, seed: u64) -> bool {
+        self.shard.of(self.ranges[index].clone()).next() == Some(seed)
+    }
+
     /// How many runs there will be, where that is known.
     pub fn planned(&self) -> Option<u64> {
         let count = |range: &Range<u64>| self.shard.of(range.clone()).size_hint().0 as u64;

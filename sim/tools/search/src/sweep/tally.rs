@@ -1,5 +1,6 @@
 //! The results of a sweep for one scenario.
 
+use crate::Retry;
 use crate::sweep::amounts::Amounts;
 use crate::sweep::error::Error;
 use crate::sweep::idle_faults::IdleFaults;
@@ -105,6 +106,10 @@ pub struct Tally {
     is_regression: bool,
     /// Whether it may get so few runs that a fault that never fires means nothing.
     is_brief: bool,
+    /// The runs with other timing, after a saved failure has passed.
+    nearby_runs: u64,
+    /// Says that those were too few.
+    unsettled: Option<String>,
     /// Why the sweep may pass without running it.
     pub(super) excuse: Option<&'static str>,
     /// The runs whose faults were aimed at a fact. They reach other facts than usual.
@@ -284,6 +289,20 @@ impl Tally {
         }
     }
 
+    /// Adds the runs near a saved failure that has passed. Only one that fails in the same way counts as a run.
+    pub(super) fn add_retry(&mut self, retry: Retry) {
+        self.nearby_runs = retry.runs;
+        self.demanded.retain(|_| !retry.has_reached);
+        self.notices.correction.extend(retry.warning());
+        match &retry.failure {
+            Some((_, verdict)) => {
+                self.count(verdict);
+                self.notices.correction = vec![retry.sentence()];
+            }
+            None => self.unsettled = retry.is_incomplete.then(|| retry.sentence()),
+        }
+    }
+
     /// Whether the scenario needs no more runs: it is negative and has failed, or new behaviour has become rare enough.
     pub fn is_over(&self) -> bool {
         self.negative.as_ref().is_some_and(|negative| negative.found.is_some() && !negative.goes_on) || self.is_quiet()
@@ -297,6 +316,9 @@ impl Tally {
     /// One line: how much was run, and how much of it under faults.
     pub fn summary(&self) -> String {
         let mut line = format!("{}: {}", self.title.replace(char::is_control, " "), counted(self.counts.runs, "run"));
+        if self.nearby_runs > 0 {
+            line += &format!(" and {} with other timing", self.nearby_runs);
+        }
         if self.vacuous > 0 {
             line += &format!(", {} inconclusive", self.vacuous);
         }
@@ -493,6 +515,7 @@ impl Tally {
             return (Exit::Vacuous, vec![self.interruption()]);
         }
         let mut why = self.gaps();
+        why.extend(self.unsettled.clone());
         why.extend(self.notices.unrepeatable.lines(self.counts.runs, "depended on this machine", 1));
         for (oracle, Undecided { runs, first_seed }) in &self.undecided {
             let runs = format!("{}, the first with seed {first_seed}", counted(runs, "run"));

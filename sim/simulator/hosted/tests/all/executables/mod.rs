@@ -11,6 +11,7 @@ mod loops;
 mod messages;
 mod overlay;
 mod races;
+mod saved;
 mod servers;
 mod slips;
 mod stops;

@@ -208,16 +208,14 @@ fn script(text: &str) -> Project {
 }
 
 #[test]
-fn a_shrunk_file_runs_the_fixed_script_and_its_own_copy_only_without_that() {
-    let project = script("kill -ABRT $$\n");
-    project.expect(Exit::Passed, "shrink @/test.toml --seed 0 --effort 0 --out @/small.toml");
-    assert!(!project.expect(Exit::Panicked, "replay @/small.toml").contains("`fallback`"));
-    fs::write(project.0.path().join("main.sh"), "kill -SEGV $$\n").unwrap();
-    assert!(project.expect(Exit::Panicked, "replay @/small.toml").contains("segmentation fault"));
+fn a_stored_file_with_a_fallback_runs_that_only_without_its_script() {
+    let project = script("kill -SEGV $$\n");
+    let text = fs::read_to_string(project.0.path().join("test.toml")).unwrap();
+    let text = text.replace(".from = 'main.sh'", " = { from = 'main.sh', fallback = 'kill -ABRT $$' }");
+    let project = project.with("stored.toml", &text);
+    project.says(Exit::Panicked, "run @/stored.toml", &["segmentation fault"]);
     fs::remove_file(project.0.path().join("main.sh")).unwrap();
-    let said = project.expect(Exit::Panicked, "replay @/small.toml");
-    assert!(said.contains("it still fails the same way"), "{said}");
-    assert!(said.contains("main.sh` is missing, so its `fallback` copy is used"), "{said}");
+    project.says(Exit::Panicked, "run @/stored.toml", &["main.sh` is missing, so its `fallback` copy is used"]);
 }
 
 #[test]

@@ -7,6 +7,8 @@ use crate::units::Bounds;
 use contract::knobs::{Knob, Knobs};
 use contract::plan::{Role, RoleKind};
 use contract::program::ProgramSpec;
+use std::collections::BTreeMap;
+use std::path::PathBuf;
 use std::sync::Arc;
 
 /// The nodes of one role.
@@ -31,6 +33,8 @@ pub(crate) struct Program {
     pub spec: Arc<ProgramSpec>,
     /// The `from` of each file whose `fallback` is used.
     pub missing: Vec<String>,
+    /// The files of this machine that `from` has copied, by their paths on a node.
+    pub copied: BTreeMap<String, PathBuf>,
     pub options: ProgramOptions,
 }
 

@@ -4,6 +4,7 @@ mod checkpoints;
 mod disk;
 mod entry;
 mod group;
+mod inputs;
 mod steps;
 mod switches;
 
@@ -66,6 +67,10 @@ pub struct Scenario {
     pub aim: Option<String>,
     /// The path of the sound scenario that this one is `like`.
     pub like: Option<String>,
+    /// The user's scenario as its file states it, to which a shrunk file refers.
+    pub(crate) origin: Option<Arc<Scenario>>,
+    /// What the user's scenario says against the values of this shrunk file.
+    pub(crate) overruled: Vec<String>,
     /// The optional keys, by table. `file/settings.rs` declares them.
     pub options: Options,
     /// The defaults of an earlier simulator that it has been given.
@@ -249,20 +254,6 @@ impl Scenario {
         self.options.budget.after_bootstrap == Some(true)
             || self.holds_faults(seed)
             || self.groups.iter().any(|group| group.options.ends_bootstrap == Some(true))
-    }
-
-    /// A warning for each file that was not found, so that its `fallback` is used.
-    pub fn fallback_warnings(&self) -> Vec<String> {
-        let path = &self.path;
-        let warn = |file| {
-            format!("{path}: `{file}` is missing, so its `fallback` copy is used; if it has moved, correct `from`")
-        };
-        self.groups.iter().flat_map(|group| &group.program).flat_map(|program| &program.missing).map(warn).collect()
-    }
-
-    /// Whether its text names other files, so that it cannot be read in another folder.
-    pub fn needs_other_files(&self) -> bool {
-        self.like.is_some() || self.names_files
     }
 
     /// The date at which its runs begin, if it sets one.
