@@ -26,7 +26,7 @@
 //! | `files` | `shared`: operations on files that several processes share |
 //! | `hosted` | `hosted`: unchanged tokio programs as simulated processes |
 //! | `lines` | the condition to look at first, in the explanation of a failure |
-//! | `terminal` | colours, progress bars, and the full-screen view of `debug` |
+//! | `terminal` | colours, wrapped help, progress bars, completions, and the full-screen view of `debug` |
 //! | `real` | `node`, and `run --real` |
 //! | `queue` | sweeps over many machines |
 

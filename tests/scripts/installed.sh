@@ -59,6 +59,7 @@ use_the_simulator() (
     expect 0 '0 existed already' stormproof examples "$work"
     cd "$work/programs/redis"
     expect 0 'simulator only' stormproof --version
+    expect 0 'complete -F' stormproof completions bash
     expect 1 durability/ stormproof sweep redis.toml --seeds 0..10 --shrink-time 0 --out results
     seed=$(grep -m 1 '"verdict":"violated"' results/results.jsonl | grep -o '"seed":[0-9]*' | cut -d : -f 2)
     expect 0 lost.toml stormproof shrink redis.toml --seed "$seed" --effort 0 --out lost.toml

@@ -98,7 +98,7 @@ fn since_builds_the_old_commit_and_shows_where_it_differs() {
     project.check(
         "explain red.toml --seed 3 --since HEAD~1",
         1,
-        &["the run was not repeated at HEAD~1: error", " steps "],
+        &["the run was not repeated at HEAD~1: error[", " steps "],
     );
     project.check("explain red.toml --seed 3 --since nowhere", 2, &["`nowhere` is not a commit"]);
 }

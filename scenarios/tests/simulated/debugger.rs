@@ -133,3 +133,12 @@ fn an_interrupted_shrink_writes_the_smallest_file_so_far() {
     assert_eq!(child.wait().unwrap().code(), Some(0));
     program::run(&["replay", file.to_str().unwrap()], &[1]);
 }
+
+#[test]
+fn a_sweep_shows_its_time_in_a_narrow_terminal_and_leaves_no_bar_behind() {
+    let sweep = format!("'{PROGRAM}' sweep {SCENARIO} --time 5s --jobs 1");
+    let Some(terminal) = Terminal::open("bar", (60, 50), &sweep) else { return };
+    terminal.wait(" s left\nno failure so far");
+    let picture = terminal.wait("\nPASSED ");
+    assert!(!picture.contains(" s left") && !picture.contains("so far"), "{picture}");
+}

@@ -8,6 +8,8 @@
 )]
 
 mod commits;
+#[cfg(all(feature = "executables", target_os = "linux", target_arch = "x86_64", target_env = "gnu"))]
+mod commits_of_programs;
 mod crash_points;
 mod debugger;
 mod defects;

@@ -44,6 +44,7 @@ fn each_shipped_command_says_how_to_install_the_whole_program() {
     }
     needs_the_whole_program(&["run", "a.toml", "--real"]);
     needs_the_whole_program(&["explain", "--guess", "a.toml"]);
+    needs_the_whole_program(&["sweep", "--queue=nats://127.0.0.1:1"]);
 }
 
 #[test]
@@ -74,4 +75,17 @@ fn a_mistake_of_the_user_is_not_blamed_on_a_missing_part() {
 fn its_help_lists_only_the_commands_that_it_has() {
     let help = check(&["--help"], Exit::Passed);
     assert!(help.contains("\n  sweep ") && !help.contains("\n  compare "), "{help}");
+}
+
+#[test]
+fn its_help_and_completions_offer_nothing_that_it_refuses() {
+    let mut offered = ["bash", "zsh", "fish"].map(|shell| check(&["completions", shell], Exit::Passed)).concat();
+    assert!(offered.contains("--stop-after-failures"), "{offered}");
+    for command in ["run", "sweep", "replay", "explain", "bisect", "prove", "check"] {
+        offered += &check(&[command, "--help"], Exit::Passed);
+    }
+    for word in ["--queue", "--real", "--engine", "--guess", "[CARGO]", "mutants:", "real-process", "scenarios/fast"] {
+        assert!(!offered.contains(word), "{word}");
+    }
+    assert!(offered.contains("\n  stormproof sweep stormproof.toml --time 10m"), "{offered}");
 }

@@ -9,8 +9,7 @@ pub const JUDGE: Extra = Extra { name: "judge", about: JUDGE_ABOUT, main: |args|
 
 /// Executables and the general oracles, in the order that they have in the whole program.
 pub fn registry() -> Registry {
-    let registry =
-        Registry { extras: vec![JUDGE], example: Some("scenarios/example.toml"), ..Registry::of(Vec::new(), []) };
+    let registry = Registry { extras: vec![JUDGE], example: Some("stormproof.toml"), ..Registry::of(Vec::new(), []) };
     #[cfg(all(target_os = "linux", target_arch = "x86_64", target_env = "gnu"))]
     let registry = hosted::with_executables(registry);
     registry
@@ -18,13 +17,16 @@ pub fn registry() -> Registry {
 
 /// The parts of the whole program, which the command from `install` installs.
 pub fn omitted(install: fn() -> String) -> Omitted {
-    Omitted::new(COMMANDS, &["--guess", "--real"], ROLES, install)
+    Omitted::new(COMMANDS, FLAGS, ROLES, install)
 }
+
+/// These need real processes, a queue, or roles in Rust.
+const FLAGS: &[&str] = &["--", "--engine", "--guess", "--queue", "--range", "--real", "--until"];
 
 #[rustfmt::skip]
 const COMMANDS: &[&str] = &[
-    // These tools need real processes, Rust code to examine, or a terminal library.
-    "compare", "completions", "cover", "defects", "exhaust", "mutants", "worker",
+    // These tools need real processes, or Rust code to examine.
+    "compare", "cover", "defects", "exhaust", "mutants", "worker",
     // These belong to the shipped systems.
     "archive", "atproto", "certs", "cluster", "edge", "log", "node", "outbound", "rcs",
     "snapshot", "territory", "top", "workspace",

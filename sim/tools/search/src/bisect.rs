@@ -11,6 +11,15 @@ use std::ops::Range;
 
 /// The search gives up after this many builds in a row that told it nothing.
 const UNCLEAR_MAX: usize = 10;
+/// The seeds for actors, whose runs are cheap.
+const USUAL_SEEDS: Range<u64> = 0..200;
+/// A run of executables may take seconds, so they get their seeds in batches of growing size. This is the first.
+const FIRST_BATCH: u64 = 8;
+/// The most seeds for executables. A shrunk file fails with many seeds or hardly any, so it gets fewer.
+const COSTLY_SEEDS: Range<u64> = 0..128;
+const COSTLY_SHRUNK_SEEDS: Range<u64> = 0..32;
+/// If this many seeds fail at the bad commit, another bad one passes them all with a chance of about 1 in 32.
+const FAILURES_WANTED: u64 = 5;
 
 /// A commit on the first-parent line.
 pub struct Commit {
@@ -22,8 +31,8 @@ pub struct Commit {
 
 /// What a search is doing.
 pub enum Progress<'a> {
-    /// It builds a commit.
-    Building {
+    /// It begins with a commit.
+    Trying {
         /// The commit.
         commit: &'a Commit,
         /// How many suspects are left.
@@ -31,6 +40,13 @@ pub enum Progress<'a> {
     },
     /// It has tried that commit.
     Tried(&'a Found),
+    /// It has measured how many seeds a commit must pass.
+    Measured {
+        /// The seeds that were tried at the bad commit.
+        seeds: u64,
+        /// Those that failed.
+        failed: u64,
+    },
 }
 
 /// The result of the scenario at a commit.
@@ -53,7 +69,7 @@ pub enum Found {
 pub struct Search {
     /// The commits that were tried.
     pub found: BTreeMap<usize, Found>,
-    /// How many commits were built.
+    /// How many commits were checked out and tried.
     pub builds: u32,
     commits: usize,
     /// Whether the oldest commit is said to be good. That is only checked if no younger one passes.
@@ -72,25 +88,27 @@ impl Search {
         commits: &[Commit],
         checkout: &Checkout,
         scenario: &Scenario,
-        seeds: Range<u64>,
+        seeds: Option<Range<u64>>,
         tell: &mut dyn FnMut(Progress<'_>),
     ) -> Result<(), String> {
-        let seeds: Vec<_> = scenario.seed.map(|seed| seed..seed + 1).into_iter().chain([seeds]).collect();
-        let mut signature = scenario.expect.signature.clone();
+        let mut test = Test::new(scenario, seeds);
         let mut unclear = 0;
         while unclear < UNCLEAR_MAX
             && let Some(age) = self.next()
         {
             let commit = &commits[age];
             let left = self.suspects();
-            tell(Progress::Building { commit, left: left.len() });
+            tell(Progress::Trying { commit, left: left.len() });
             checkout.switch(&commit.hash)?;
             let built = checkout.build();
             let found = match &built {
-                Ok(built) => test(built, &seeds, &mut signature),
+                Ok(built) => test.run(built),
                 Err(why) => Found::DoesNotBuild(why.clone()),
             };
             tell(Progress::Tried(&found));
+            if let (0, Found::Fails, Ok(built)) = (age, &found, &built) {
+                test.measure(built, tell)?;
+            }
             // Neighbours that differ only in files that the build did not read need no build of their own.
             let inputs = built.ok().map(|built| built.inputs());
             let is_same = |other: &usize| {
@@ -155,24 +173,97 @@ pub fn commits(bad: &str, good: Option<&str>) -> Result<Vec<Commit>, String> {
     Ok(commits)
 }
 
-/// Looks for the failure. If the file does not name its signature, the first one found is meant.
-fn test(built: &Built, seeds: &[Range<u64>], signature: &mut Option<String>) -> Found {
-    let mut other = None;
-    for seeds in seeds {
-        match built.failures(seeds) {
-            Ok(failures) if failures.keys().any(|it| it == signature.get_or_insert_with(|| it.clone())) => {
-                return Found::Fails;
-            }
-            Ok(failures) => other = other.or(failures.into_keys().next()),
-            Err(why) => return Found::DoesNotRun(why),
+/// What is run at each commit.
+struct Test {
+    /// The file's own seed.
+    own: Option<Range<u64>>,
+    batches: Vec<Range<u64>>,
+    /// If the file names none, the first one found is meant.
+    signature: Option<String>,
+    /// Whether only as many batches are wanted as the failure's rate calls for.
+    is_flexible: bool,
+    /// How many runs of each batch had the failure at the latest commit, as far as they were run.
+    counts: Vec<u64>,
+}
+
+impl Test {
+    fn new(scenario: &Scenario, seeds: Option<Range<u64>>) -> Test {
+        let is_costly = scenario.has_executables();
+        let is_flexible = is_costly && seeds.is_none();
+        let costly = if scenario.saved_seed().is_some() { COSTLY_SHRUNK_SEEDS } else { COSTLY_SEEDS };
+        let mut seeds = seeds.unwrap_or(if is_costly { costly } else { USUAL_SEEDS });
+        // A sweep that begins with a saved seed also tries it with other timing, and once is enough.
+        if is_costly && scenario.seed == Some(seeds.start) {
+            seeds = seeds.start + 1..if is_flexible { seeds.end + 1 } else { seeds.end };
+        }
+        Test {
+            own: scenario.seed.map(|seed| seed..seed.saturating_add(1)),
+            batches: if is_costly { batches(&seeds) } else { vec![seeds] },
+            signature: scenario.expect.signature.clone(),
+            is_flexible,
+            counts: Vec::new(),
         }
     }
-    other.map_or(Found::Passes, Found::FailsOtherwise)
+
+    /// Looks for the failure.
+    fn run(&mut self, built: &Built<'_>) -> Found {
+        let mut other = None;
+        self.counts.clear();
+        for (seeds, is_batch) in self.own.iter().map(|it| (it, false)).chain(self.batches.iter().map(|it| (it, true))) {
+            let failures = match built.failures(seeds) {
+                Ok(failures) => failures,
+                Err(why) => return Found::DoesNotRun(why),
+            };
+            self.signature = self.signature.take().or_else(|| failures.keys().next().cloned());
+            let count = self.count(&failures);
+            self.counts.extend(is_batch.then_some(count));
+            if count > 0 {
+                return Found::Fails;
+            }
+            other = other.or(failures.into_keys().next());
+        }
+        other.map_or(Found::Passes, Found::FailsOtherwise)
+    }
+
+    fn count(&self, failures: &BTreeMap<String, u64>) -> u64 {
+        self.signature.as_ref().and_then(|signature| failures.get(signature)).copied().unwrap_or(0)
+    }
+
+    /// Goes on at the bad commit until enough seeds have failed, and drops the remaining batches.
+    fn measure(&mut self, built: &Built<'_>, tell: &mut dyn FnMut(Progress<'_>)) -> Result<(), String> {
+        if !self.is_flexible {
+            return Ok(());
+        }
+        while self.counts.iter().sum::<u64>() < FAILURES_WANTED
+            && let Some(seeds) = self.batches.get(self.counts.len())
+        {
+            self.counts.push(self.count(&built.failures(seeds)?));
+        }
+        self.batches.truncate(self.counts.len());
+        let seeds = self.batches.iter().map(|seeds| seeds.end - seeds.start).sum();
+        tell(Progress::Measured { seeds, failed: self.counts.iter().sum() });
+        Ok(())
+    }
+}
+
+/// Each batch doubles the seeds so far.
+fn batches(seeds: &Range<u64>) -> Vec<Range<u64>> {
+    let from = |start: u64| {
+        let size = (start - seeds.start).max(FIRST_BATCH);
+        (start < seeds.end).then(|| start..start.saturating_add(size).min(seeds.end))
+    };
+    std::iter::successors(from(seeds.start), |batch| from(batch.end)).collect()
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn batches_double_and_cover_the_seeds() {
+        assert_eq!(batches(&(10..50)), [10..18, 18..26, 26..42, 42..50]);
+        assert_eq!(batches(&(0..u64::MAX)).last().map(|batch| batch.end), Some(u64::MAX));
+    }
 
     proptest::proptest! {
         #[test]

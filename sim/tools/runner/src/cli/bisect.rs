@@ -3,15 +3,16 @@
 use super::{Error, Outcome, Session};
 use clap::Args;
 use scenario::units::counted;
-use scenario::{Exit, units};
+use scenario::{Exit, Scenario, units};
 use search::bisect::{Commit, Found, Progress, Search, commits};
-use search::checkout::Checkout;
+use search::checkout::{self, Build, Checkout, named};
 use serde_json::json;
 use std::ops::Range;
 
 #[derive(Args)]
 pub struct BisectArgs {
     /// A scenario file that fails, ideally one that `shrink` wrote.
+    #[arg(default_value = super::files::USUAL)]
     file: String,
     /// A commit at which it passes. Without it, the search goes back in growing steps until it finds one.
     #[arg(long, value_name = "COMMIT")]
@@ -19,29 +20,34 @@ pub struct BisectArgs {
     /// A commit at which it fails.
     #[arg(long, value_name = "COMMIT", default_value = "HEAD")]
     bad: String,
-    /// The seeds to try at commits where the file's own seed does not show the failure.
-    #[arg(long, default_value = "0..200", value_parser = units::seeds)]
-    seeds: Range<u64>,
+    /// The seeds to try at commits where the file's own seed does not show the failure. By default 0..200; for
+    /// executables, as many as it takes to fail five times at --bad, up to 128, or 32 for a shrunk file.
+    #[arg(long, value_parser = units::seeds)]
+    seeds: Option<Range<u64>>,
     /// Prints one JSON object and nothing else.
     #[arg(long)]
     json: bool,
-    /// Arguments for `cargo build`, such as --release or -p NAME.
-    #[arg(last = true)]
-    cargo: Vec<String>,
+    #[command(flatten)]
+    build: Build,
 }
 
 /// Searches, and prints the commit.
 pub fn bisect(session: &mut Session<'_, '_>, args: &BisectArgs) -> Outcome {
     let scenario = session.load(&args.file)?;
     let commits = commits(&args.bad, args.good.as_deref()).map_err(Error::usage)?;
-    let checkout = Checkout::open(&scenario, &args.cargo).map_err(Error::infrastructure)?;
+    args.build.check(&scenario).map_err(Error::usage)?;
+    let checkout = session.open_checkout(&scenario, &args.build).map_err(Error::infrastructure)?;
+    let (verb, noun) = if checkout.builds() { ("building", "build") } else { ("trying", "checkout") };
     let mut search = Search::new(commits.len(), args.good.is_some());
     let ended = search.narrow_down(&commits, &checkout, &scenario, args.seeds.clone(), &mut |progress| {
         session.console.note(match progress {
-            Progress::Building { commit, left } => {
-                format!("{left:>5} left, building {:.10} {}", commit.hash, commit.subject)
+            Progress::Trying { commit, left } => {
+                format!("{left:>5} left, {verb} {:.10} {}", commit.hash, commit.subject)
             }
             Progress::Tried(found) => format!("{:12}it {}", "", found.words()),
+            Progress::Measured { seeds, failed } => {
+                format!("{:12}{failed} of {seeds} seeds fail here, so a good commit must pass those {seeds}", "")
+            }
         });
     });
     ended.map_err(Error::infrastructure)?;
@@ -49,10 +55,37 @@ pub fn bisect(session: &mut Session<'_, '_>, args: &BisectArgs) -> Outcome {
         let remedy = "commit what makes it fail, or try --bad or other --seeds";
         return Err(Error::usage(format!("{} {}; {remedy}", args.bad, search.found[&0].words())));
     }
-    Ok(report(session, args, &commits, &search))
+    let exit = report(session, args, &commits, &search, noun);
+    if exit == Exit::Passed {
+        note_changed_checks(session, &scenario, &commits[search.suspects().start].hash);
+    }
+    Ok(exit)
 }
 
-fn report(session: &mut Session<'_, '_>, args: &BisectArgs, commits: &[Commit], search: &Search) -> Exit {
+impl Session<'_, '_> {
+    /// Makes the clone in which other commits run.
+    pub(super) fn open_checkout(&mut self, scenario: &Scenario, build: &Build) -> Result<Checkout, String> {
+        let checkout = Checkout::open(scenario, build)?;
+        if let Some(note) = checkout.note() {
+            self.console.note(note);
+        }
+        Ok(checkout)
+    }
+}
+
+/// Each commit runs its own checks, so a better check looks like a new bug.
+fn note_changed_checks(session: &mut Session<'_, '_>, scenario: &Scenario, commit: &str) {
+    let changed = checkout::git(&["diff", "--name-only", "--no-relative", &format!("{commit}^"), commit]);
+    let (Ok(mut changed), Ok(top), true) = (changed, checkout::top(), scenario.has_executables()) else { return };
+    let checks = [named::scenario_files(scenario), named::of_checks(scenario)].concat();
+    changed.retain(|file| checks.contains(&top.join(file)));
+    if !changed.is_empty() {
+        let files = changed.join(", ");
+        session.console.note(format!("note: it changes the test itself ({files}), so it may only reveal an older bug"));
+    }
+}
+
+fn report(session: &mut Session<'_, '_>, args: &BisectArgs, commits: &[Commit], search: &Search, noun: &str) -> Exit {
     let suspects = search.suspects();
     let builds = search.builds;
     let good = commits.get(suspects.end).map(|it| &it.hash);
@@ -65,7 +98,7 @@ fn report(session: &mut Session<'_, '_>, args: &BisectArgs, commits: &[Commit], 
     }
     session.console.say(match (good, suspects.len()) {
         (None, _) => "No commit was found at which it passes. It fails at least since:".to_owned(),
-        (_, 1) => format!("The first commit that fails, found with {}:", counted(builds, "build")),
+        (_, 1) => format!("The first commit that fails, found with {}:", counted(builds, noun)),
         (_, count) => format!("One of {count} commits is the first that fails. Those that were tried:"),
     });
     for (age, found) in search.found.range(suspects) {

@@ -19,14 +19,9 @@ pub const EXIT_CODES: [(Exit, &str); 8] = [
     (Exit::Infrastructure, "this machine failed, not the system under test"),
 ];
 
-fn exit_codes_help() -> String {
-    let lines = EXIT_CODES.map(|(exit, meaning)| format!("  {}  {meaning}", exit.code()));
-    format!("Exit codes:\n{}", lines.join("\n"))
-}
-
 /// Tests Linux programs, tokio services and actors in a deterministic simulator.
 #[derive(Parser)]
-#[command(name = "stormproof", version = version::get(), max_term_width = 110, after_help = exit_codes_help())]
+#[command(name = "stormproof", version = version::get())]
 pub(super) struct Cli {
     #[command(subcommand)]
     pub command: Command,
@@ -65,7 +60,7 @@ The exit code is that of the first run that fails.")]
   stormproof sweep scenarios/fast --until-quiet --save-regressions
   stormproof sweep scenarios/fast/edge_custody.toml --strategy biased --events 1000000
   stormproof sweep scenarios/fast --seeds 0..1000000 --queue nats://queue.example.com:4222
-A positive scenario passes when no seed fails and every fault kind it asks for fired in some run.
+A scenario passes when no seed fails and every fault kind it asks for fired in some run.
 A negative scenario (with `defect`) passes when its first failing seed is caught by `caught_by`.")]
     Sweep(Box<sweep::SweepArgs>),
     #[cfg(feature = "cover")]
@@ -84,7 +79,8 @@ If it dies, another worker runs its seeds.")]
     #[command(after_help = "Reports whether it still fails the same way.
 
 Examples:
-  stormproof replay SP3:scenarios/fast/edge_custody.toml:hash=0badcafe:seed=42:sig=ab12cd34:fp=0123456789abcdef:behaviour=11
+  stormproof replay TOKEN
+  stormproof replay results/failures/NAME
   stormproof replay scenarios/regress/lost_ack.toml
   stormproof replay lost.recording
   stormproof replay data/rcs-0/recordings/member-1.recording --until 500
@@ -97,7 +93,7 @@ The exit code is that of the run: 0 means that the failure is gone.")]
 
 Examples:
   stormproof explain scenarios/negative/p01_teardown_unlink.toml --seed 0 --out report.html
-  stormproof explain SP3:scenarios/fast/edge_custody.toml:hash=0badcafe:seed=42:sig=ab12cd34:fp=0123456789abcdef:behaviour=11
+  stormproof explain results/failures/NAME
   stormproof explain scenarios/fast/edge_custody.toml --seed 43 --text
   stormproof explain lost_ack.toml --since origin/main
   stormproof explain scenarios/fast/edge_custody.toml --seed 43 --perfetto trace.json
@@ -109,7 +105,7 @@ The page is one self-contained file. The exit code is that of the run."
 
 Examples:
   stormproof debug scenarios/negative/p01_teardown_unlink.toml --seed 0
-  stormproof debug SP3:scenarios/fast/edge_custody.toml:hash=0badcafe:seed=42:sig=ab12cd34:fp=0123456789abcdef:behaviour=11
+  stormproof debug TOKEN
   stormproof debug scenarios/fast/edge_custody.toml --seed 43 --script commands.txt
   printf 'run\\noracles\\n' | stormproof debug scenarios/fast/edge_custody.toml --batch
 On the terminal, `?` shows the keys. A script exits with the code of the run, or with 0 if the run is not over.")]
@@ -117,16 +113,17 @@ On the terminal, `?` shows the keys. A script exits with the code of the run, or
     /// Reduces a failing run to a small, commented scenario file.
     #[command(after_help = "Examples:
   stormproof shrink scenarios/fast/edge_custody.toml --seed 43 --out lost_ack.toml
-  stormproof shrink SP3:scenarios/fast/edge_custody.toml:hash=0badcafe:seed=42:sig=ab12cd34:fp=0123456789abcdef:behaviour=11
+  stormproof shrink TOKEN
   stormproof shrink scenarios/negative/p01_teardown_unlink.toml --seed 3 --time 20s --json
 Without --out, the file goes to the standard output. A run that passes exits 2: there is nothing to shrink.")]
     Shrink(shrink::ShrinkArgs),
     /// Finds the commit that made a scenario fail.
-    #[command(after_help = "It builds in a separate clone, so your files stay as they are.
+    #[command(after_help = "It works in a separate clone, so your files stay as they are.
 
 Examples:
   stormproof bisect lost_ack.toml
-  stormproof bisect lost_ack.toml --good v1.2.0 --seeds 0..2000 -- --release
+  stormproof bisect lost_ack.toml --good v1.2.0 --build 'make server'
+  stormproof bisect lost_ack.toml --seeds 0..2000 -- --release
 Exit 0 if it names one commit, 6 if it can only narrow them down.")]
     Bisect(bisect::BisectArgs),
     /// Checks a fix against other seeds, schedules and crashes.
@@ -134,8 +131,8 @@ Exit 0 if it names one commit, 6 if it can only narrow them down.")]
 
 Examples:
   stormproof prove lost_ack.toml
-  stormproof prove lost_ack.toml --before origin/main --runs 10000
-Run it from a build that has the fix. Exit 6 if nothing fails but the evidence is too weak.")]
+  stormproof prove lost_ack.toml --before origin/main --runs 300
+Run it with the fix in place. Exit 6 if nothing fails but the evidence is too weak.")]
     Prove(prove::ProveArgs),
     /// Checks recovery from a crash at every send, write and sync.
     #[command(after_help = "It also tries a second crash during recovery.
@@ -175,7 +172,7 @@ Exit 1 if a defect is missed in some range, or first caught by an oracle other t
     /// Makes a scenario for an existing project, or a new Rust project.
     #[command(
         after_help = "In a folder with a Procfile, or with --command, it writes only the scenario stormproof.toml.
-A new Rust project depends on the git URL and revision from which this program was installed, if other machines
+A new Rust project depends on the git URL and revision from which this program was installed, if other machines \
 can fetch them. Otherwise it gets a copy of the framework.
 
 Examples:
@@ -196,10 +193,10 @@ Examples:
         shell: clap_complete::Shell,
     },
     /// Validates scenario files and their plans without running them.
-    #[command(after_help = "Examples:\n  stormproof check scenarios/fast/*.toml")]
+    #[command(after_help = "Examples:\n  stormproof check scenarios/fast")]
     Check {
         /// Scenario files, or folders of them.
-        #[arg(required = true)]
+        #[arg(default_value = super::files::USUAL)]
         paths: Vec<String>,
         /// Prints a JSON object for each file.
         #[arg(long)]

@@ -19,6 +19,7 @@ const AFTER: usize = 30;
 #[derive(Args)]
 pub struct CrashPointsArgs {
     /// The scenario file.
+    #[arg(default_value = super::files::USUAL)]
     file: String,
     /// The seed; by default the scenario's own, or 0.
     #[arg(long, env = "STORMPROOF_SEED")]

@@ -28,7 +28,7 @@ pub struct ExplainArgs {
     /// Writes a trace for ui.perfetto.dev or chrome://tracing to this file.
     #[arg(long, value_name = "FILE", help_heading = "Output")]
     perfetto: Option<PathBuf>,
-    /// A commit at which the run passed. Builds it, and shows the first event that differs there.
+    /// A commit at which the run passed. Repeats the run there, and shows the first event that differs.
     #[arg(long, value_name = "COMMIT", help_heading = "Analysis")]
     since: Option<String>,
     /// Also guesses the lines that hold the bug, by experiments that take up to a minute. Most guesses are wrong.
@@ -46,9 +46,8 @@ pub struct ExplainArgs {
     /// Prints the first event that differs from this transcript as JSON.
     #[arg(long, value_name = "FILE", hide = true)]
     against: Option<PathBuf>,
-    /// With --since: arguments for `cargo build`, such as --release or -p NAME.
-    #[arg(last = true, requires = "since")]
-    cargo: Vec<String>,
+    #[command(flatten)]
+    build: checkout::Build,
 }
 
 impl ExplainArgs {
@@ -75,6 +74,10 @@ pub fn explain(session: &mut Session<'_, '_>, args: &ExplainArgs) -> Outcome {
         return against(session, path, &scenario, &drawn);
     }
     let since = args.since.as_deref().map(checkout::commit).transpose().map_err(Error::usage)?;
+    if since.is_none() && (args.build.build.is_some() || !args.build.cargo.is_empty()) {
+        return Err(Error::usage("only another commit is built: add --since COMMIT"));
+    }
+    args.build.check(&scenario).map_err(Error::usage)?;
     if let Some(path) = &args.transcript {
         let report = Report::without_passing(&scenario, session.registry, &drawn);
         let story = Story::new(&report, &scenario, session.registry, &drawn);
@@ -85,8 +88,10 @@ pub fn explain(session: &mut Session<'_, '_>, args: &ExplainArgs) -> Outcome {
     let mut report = report(session, args, &scenario, &drawn)?;
     let mut story = Story::new(&report, &scenario, session.registry, &drawn);
     if let Some((name, commit)) = args.since.as_deref().zip(since).filter(|_| report.failing.verdict.failed()) {
-        session.console.note(format!("building {name}"));
-        match checkout::divergence_at(&scenario, seed, &commit, &args.cargo, &story.transcript(&report)) {
+        session.console.note(format!("repeating the run at {name}"));
+        let transcript = story.transcript(&report);
+        let opened = session.open_checkout(&scenario, &args.build);
+        match opened.and_then(|it| checkout::divergence_at(&it, &scenario, seed, &commit, &transcript)) {
             Ok(divergence) => story.compared(&report, name, divergence),
             Err(why) => session.console.note(format!("warning: the run was not repeated at {name}: {why}")),
         }

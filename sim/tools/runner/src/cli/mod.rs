@@ -2,6 +2,7 @@
 
 #![allow(clippy::disallowed_types, clippy::disallowed_methods, reason = "how long it takes is reported, never judged")]
 
+mod bar;
 mod bisect;
 mod commands;
 mod compare;
@@ -14,6 +15,8 @@ mod destinations;
 mod error;
 mod exhaust;
 mod explain;
+mod files;
+mod help;
 mod history;
 #[cfg(feature = "cover")]
 mod instrumented;
@@ -73,7 +76,8 @@ pub fn commands() -> clap::Command {
 /// The run that a command works on.
 #[derive(Args)]
 struct ChosenRun {
-    /// A scenario file, or the token that a failed run printed.
+    /// A scenario file, the folder of a failure, or the token that a failed run printed.
+    #[arg(default_value = files::USUAL)]
     file_or_token: String,
     /// The seed; by default the scenario's own, or 0. Ignored for a token, which contains its seed.
     #[arg(long, env = "STORMPROOF_SEED")]
@@ -121,8 +125,7 @@ pub fn execute_in(
     program::is_called(&program);
     let arguments: Vec<String> = args.iter().skip(1).map(|arg| arg.to_string_lossy().into_owned()).collect();
     let secrets = Secrets::find(&arguments, real);
-    let parsed =
-        command(registry, &program, omitted.map_or(&[], |omitted| omitted.commands)).try_get_matches_from(args);
+    let parsed = help::command(registry, &program, omitted).try_get_matches_from(args);
     let for_github = match parsed.as_ref().ok().and_then(ArgMatches::subcommand) {
         // A shell would not understand the escapes.
         Some(("completions", _)) => false,
@@ -184,47 +187,17 @@ fn dispatch(session: &mut Session<'_, '_>, matches: &ArgMatches) -> Outcome {
         Command::Defects(args) => defects::defects(session, &args),
         Command::New(args) => new::new(session, &args),
         #[cfg(feature = "terminal")]
-        Command::Completions { shell } => completions(session, shell),
+        Command::Completions { shell } => {
+            let program = help::command(session.registry, &program::command(""), session.omitted);
+            session.console.say(help::completions(&program, shell));
+            Ok(Exit::Passed)
+        }
         Command::Check { paths, json } => describe::check(session, &paths, json),
         Command::Schema { command } => describe::schema(session, command.as_deref()),
         Command::List(args) => list::list(session, &args),
         Command::RealProcess { args, process } => real_run::process(session, args, &process),
         Command::RealQuiet(args) => real_run::quiet(session, args),
     }
-}
-
-/// The runner's commands, plus those of components, so that the help lists them. Examples name this program and its own
-/// scenarios.
-fn command(registry: &Registry, program: &str, hidden: &[&str]) -> clap::Command {
-    let extras = registry.extras.iter().map(|extra| clap::Command::new(extra.name).about(extra.about));
-    let program = Path::new(program).file_name().map_or_else(|| program.into(), |name| name.to_string_lossy());
-    let fit = |command: clap::Command| {
-        if hidden.contains(&command.get_name()) {
-            return command.hide(true);
-        }
-        let Some(help) = command.get_after_help().map(ToString::to_string) else { return command };
-        let mut help = help.replace("stormproof ", &format!("{program} "));
-        if let Some(example) = registry.example {
-            let folder = example.rsplit_once('/').map_or(".", |(folder, _)| folder);
-            let shipped = ["fast/edge_custody.toml", "fast/rcs_engines.toml", "negative/p01_teardown_unlink.toml"];
-            for file in shipped {
-                help = help.replace(&format!("scenarios/{file}"), example);
-            }
-            help = help.replace("scenarios/fast", folder).replace("scenarios/regress", folder);
-        }
-        command.after_help(help)
-    };
-    overview::grouped(Cli::command().bin_name(program.to_string()).mut_subcommands(fit).subcommands(extras))
-}
-
-#[cfg(feature = "terminal")]
-fn completions(session: &mut Session<'_, '_>, shell: clap_complete::Shell) -> Outcome {
-    let mut text = Vec::new();
-    let mut command = command(session.registry, &program::command(""), &[]);
-    let name = command.get_bin_name().unwrap_or_default().trim().to_owned();
-    clap_complete::generate(shell, &mut command, name, &mut text);
-    session.console.say(String::from_utf8_lossy(&text).trim_end());
-    Ok(Exit::Passed)
 }
 
 /// Prints help and version as results, anything else from clap as a usage error.
@@ -267,12 +240,15 @@ impl Session<'_, '_> {
         self.omitted.and_then(|omitted| omitted.in_scenario(&errors)).unwrap_or(Error::InvalidFile(errors))
     }
 
-    /// The error for an unreadable scenario. Says how to get the shipped ones, if the program carries them.
+    /// The error for an unreadable scenario. Says how to get one, if it is missing.
     fn unreadable(&self, path: &str, mut why: String) -> Error {
         let path = Path::new(path.trim_start_matches("./"));
         let is_missing = path.starts_with("scenarios") && !path.exists();
         if is_missing && self.omitted.is_none() && self.registry.extras.iter().any(|extra| extra.name == "examples") {
             why += &format!("\nhelp: `{}` writes the shipped scenarios into this folder", program::command("examples"));
+        }
+        if path == Path::new(files::USUAL) && !path.exists() {
+            why += &format!("\nhelp: name a scenario file, or see `{}` to make one", program::command("new --help"));
         }
         Error::Usage(why)
     }
@@ -300,11 +276,11 @@ impl Session<'_, '_> {
         Ok((planned, token))
     }
 
-    /// Reads files and the *.toml files of folders; prints the errors of each.
+    /// Reads files and the scenarios of folders; prints the errors of each.
     fn load_all(&mut self, paths: &[String]) -> Result<Vec<Scenario>, Error> {
         let mut files = Vec::new();
         for path in paths {
-            files.extend(toml_files(path)?);
+            files.extend(self.scenario_files(path)?);
         }
         let mut scenarios = Vec::new();
         let mut exit = Exit::Passed;
@@ -360,21 +336,6 @@ fn stored_run(what: &str) -> String {
         return minimal.to_string_lossy().into_owned();
     }
     input::read(Path::new(what).join("token")).map_or_else(|_| what.to_owned(), |token| token.trim().to_owned())
-}
-
-/// The file itself, or a folder's scenario files, sorted by name.
-fn toml_files(path: &str) -> Result<Vec<String>, Error> {
-    if !Path::new(path).is_dir() {
-        return Ok(vec![path.to_owned()]);
-    }
-    let folder = path.trim_end_matches('/');
-    let entries =
-        std::fs::read_dir(path).map_err(|error| Error::Usage(format!("cannot read folder `{path}`: {error}")))?;
-    let names = entries.filter_map(|entry| entry.ok()?.file_name().into_string().ok());
-    let mut files: Vec<String> =
-        names.filter(|name| name.ends_with(".toml")).map(|name| format!("{folder}/{name}")).collect();
-    files.sort();
-    if files.is_empty() { Err(Error::Usage(format!("folder `{path}` has no *.toml file"))) } else { Ok(files) }
 }
 
 /// Prints the progress of a long command at intervals.

@@ -1,6 +1,6 @@
 //! `stormproof new` in an existing project: writes a scenario from its Procfile, or from the given commands.
 
-use super::{Error, Outcome, Session, write_file};
+use super::{Error, Outcome, Session, files, write_file};
 use clap::Args;
 use scenario::exit::Exit;
 use scenario::token::quoted_for_shell;
@@ -8,7 +8,6 @@ use scenario::{Scenario, program};
 use std::path::Path;
 use textio::input;
 
-const FILE: &str = "stormproof.toml";
 const PROCFILE: &str = "Procfile";
 /// Heroku runs this process once, before the others.
 const RELEASE: &str = "release";
@@ -60,7 +59,7 @@ impl ExistingArgs {
 
 /// Writes the scenario and says what to do next.
 pub fn new_scenario(session: &mut Session<'_, '_>, folder: &Path, args: &ExistingArgs) -> Outcome {
-    let path = folder.join(FILE);
+    let path = folder.join(files::USUAL);
     let shown = path.strip_prefix(".").unwrap_or(&path).to_string_lossy();
     if path.symlink_metadata().is_ok() {
         return Err(Error::usage(format!("{shown} exists already: edit it, or move it away")));

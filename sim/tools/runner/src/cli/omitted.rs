@@ -12,8 +12,8 @@ type Names = &'static [&'static str];
 pub struct Omitted {
     /// The names of commands.
     pub(super) commands: Names,
-    /// Flags of commands that both programs have.
-    flags: Names,
+    /// Flags of commands that both programs have. `--` stands for the arguments for Cargo.
+    pub(super) flags: Names,
     /// The names of roles and workloads.
     pub roles: Names,
     install: fn() -> String,
@@ -27,7 +27,7 @@ impl Omitted {
 
     /// The error for a command line that needs the larger program. `arguments` excludes the program's name.
     pub(super) fn in_arguments(&self, arguments: &[String]) -> Option<Error> {
-        let mut words = arguments.iter().map(String::as_str).take_while(|word| *word != "--");
+        let mut words = arguments.iter().filter_map(|word| word.split('=').next()).take_while(|word| *word != "--");
         let command = words.find(|word| *word != "help")?;
         let part =
             if self.commands.contains(&command) { command } else { words.find(|word| self.flags.contains(word))? };

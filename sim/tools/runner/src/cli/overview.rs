@@ -1,5 +1,6 @@
 //! The program's `--help`: its commands in groups, one line each. Clap itself cannot group subcommands.
 
+use super::commands::EXIT_CODES;
 use clap::Command;
 
 /// The groups in their order, each with the names of its commands. All other commands go into [`OTHERS`].
@@ -21,14 +22,32 @@ struct Group {
 }
 
 /// Replaces the flat list of commands in the program's help.
-pub fn grouped(program: Command) -> Command {
+pub fn grouped(program: Command, columns: usize) -> Command {
     let style = *program.get_styles().get_header();
-    let list = format!("{style}Commands:{style:#}\n{}", list(&program));
+    let list = format!("{style}Commands:{style:#}\n{}", list(&program, columns));
     let head = "{about}\n\n{usage-heading} {usage}\n\n{before-help}";
     program.before_help(list).help_template(format!("{head}{style}Options:{style:#}\n{{options}}{{after-help}}"))
 }
 
-fn list(program: &Command) -> String {
+/// The end of the program's help.
+pub fn exit_codes(columns: usize) -> String {
+    let lines = EXIT_CODES.map(|(exit, meaning)| format!("  {}  {}", exit.code(), hanging(meaning, 5, columns)));
+    format!("Exit codes:\n{}", lines.join("\n"))
+}
+
+/// Wraps a text that begins in column `indent`, and keeps it in that column, which clap would not.
+fn hanging(text: &str, indent: usize, columns: usize) -> String {
+    let mut lines = Vec::<String>::new();
+    for word in text.split(' ') {
+        match lines.last_mut() {
+            Some(line) if indent + line.len() + word.len() < columns => *line = format!("{line} {word}"),
+            _ => lines.push(word.to_owned()),
+        }
+    }
+    lines.join(&format!("\n{:indent$}", ""))
+}
+
+fn list(program: &Command, columns: usize) -> String {
     // Clap adds this command only when it parses.
     let help = Command::new("help").about("Prints this list, or the help of a command");
     let commands: Vec<&Command> = program.get_subcommands().chain([&help]).filter(|it| !it.is_hide_set()).collect();
@@ -38,7 +57,7 @@ fn list(program: &Command) -> String {
     let line = |name: &&str| {
         let command = commands.iter().find(|it| it.get_name() == *name)?;
         let about = command.get_about().map(ToString::to_string).unwrap_or_default();
-        let summary = about.lines().next().unwrap_or_default().trim_end_matches('.');
+        let summary = hanging(about.lines().next().unwrap_or_default().trim_end_matches('.'), width + 4, columns);
         Some(format!("\n  {style}{name:width$}{style:#}  {summary}"))
     };
     let section = |heading: &str, names: &[&str]| {

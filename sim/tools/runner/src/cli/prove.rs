@@ -4,22 +4,28 @@ use super::{Error, Outcome, Pace, Session, write_file};
 use crate::show;
 use clap::Args;
 use scenario::Scenario;
+use scenario::file::write::Comments;
 use scenario::run::Keep;
 use search::prove::{Claim, Progress, Proof};
 use search::{checkout, crash_points};
 use serde_json::json;
 
+const USUAL_RUNS: u64 = 1_000;
+/// A run of executables may take seconds. A shrunk file usually fails with most seeds, so these are evidence enough.
+const COSTLY_RUNS: u64 = 30;
+
 #[derive(Args)]
 pub struct ProveArgs {
     /// The scenario file that failed, as `shrink` wrote it.
     file: String,
-    /// The commit before the fix. It is built, to see that the same runs fail there.
+    /// The commit before the fix. The same runs must fail there.
     #[arg(long, value_name = "COMMIT", default_value = "HEAD")]
     before: String,
-    /// How many other schedules, fresh seeds and biased seeds to run, each.
-    #[arg(long, value_name = "N", default_value_t = 1_000, value_parser = clap::value_parser!(u64).range(10..=1 << 30))]
-    runs: u64,
-    /// An oracle or scenario that has changed, and that you know is no weaker. May be repeated.
+    /// How many other schedules, fresh seeds and biased seeds to run, each; by default 1000, or 30 with executables.
+    /// Those also get a third as many crash points.
+    #[arg(long, value_name = "N", value_parser = clap::value_parser!(u64).range(10..=1 << 30))]
+    runs: Option<u64>,
+    /// An oracle, check or scenario that has changed, and that you know is no weaker. May be repeated.
     #[arg(long, value_name = "FILE")]
     reviewed: Vec<String>,
     #[command(flatten)]
@@ -27,9 +33,8 @@ pub struct ProveArgs {
     /// Prints one JSON object and nothing else.
     #[arg(long)]
     json: bool,
-    /// Arguments for `cargo build`, such as --release or -p NAME.
-    #[arg(last = true)]
-    cargo: Vec<String>,
+    #[command(flatten)]
+    build: checkout::Build,
 }
 
 /// Runs the checks, cheapest first, until one finds a failure.
@@ -39,17 +44,24 @@ pub fn prove(session: &mut Session<'_, '_>, args: &ProveArgs) -> Outcome {
         return Err(Error::usage(format!("{} needs `seed` and `expect.signature`; `shrink` writes both", args.file)));
     };
     let before = checkout::commit(&args.before).map_err(Error::usage)?;
+    args.build.check(&scenario).map_err(Error::usage)?;
+    let runs = args.runs.unwrap_or(if scenario.has_executables() { COSTLY_RUNS } else { USUAL_RUNS });
     let own = scenario.run(session.registry, seed, Keep::LITTLE).map_err(Error::usage)?.verdict;
     let loose = loosened(session, &scenario)?;
-    let &ProveArgs { before: ref before_name, runs, ref reviewed, ref crashes, ref cargo, .. } = args;
+    let &ProveArgs { before: ref before_name, ref reviewed, ref crashes, ref build, .. } = args;
     let registry = session.registry;
-    let claim = Claim { registry, scenario, loose, own, before, before_name, runs, reviewed, crashes, cargo };
+    let claim = Claim { registry, scenario, loose, own, before, before_name, runs, reviewed, crashes, build };
     let mut proof = Proof::default();
     loop {
         let mut pace = Pace::start();
         let check = proof.check_next(&claim, &mut |progress| match progress {
             Progress::Running { what, done, of } => pace.tell(session.console, || format!("{done} of {of} {what}")),
-            Progress::Building => session.console.note(format!("building {before_name}")),
+            Progress::Before(checkout) => {
+                let verb = if checkout.builds() { "building" } else { "trying" };
+                for line in checkout.note().into_iter().chain([format!("{verb} {before_name}")]) {
+                    session.console.note(line);
+                }
+            }
         });
         let Some(check) = check.map_err(Error::infrastructure)? else { break };
         if !args.json {
@@ -68,8 +80,13 @@ pub fn prove(session: &mut Session<'_, '_>, args: &ProveArgs) -> Outcome {
 }
 
 /// The scenario for fresh seeds, in a file that tokens can name.
-fn loosened(session: &mut Session<'_, '_>, scenario: &Scenario) -> Result<Scenario, Error> {
-    let path = checkout::scratch().map_err(Error::infrastructure)?.join(format!("loose-{:016x}.toml", scenario.hash));
-    write_file(&path, scenario.loosened().text().as_bytes())?;
-    session.load(&path.to_string_lossy())
+fn loosened(session: &Session<'_, '_>, scenario: &Scenario) -> Result<Scenario, Error> {
+    let path =
+        checkout::scratch(scenario).map_err(Error::infrastructure)?.join(format!("loose-{:016x}.toml", scenario.hash));
+    let mut loose = scenario.loosened();
+    // In a whole scenario, `project` would otherwise start at the new file.
+    loose.expect.origin.get_or_insert_with(|| scenario.path.clone());
+    write_file(&path, loose.shrunk_text(&Comments::default(), &[]).as_bytes())?;
+    // Loading narrows a latency to what the user's scenario allows, which deserves no warning here.
+    Scenario::load(&path.to_string_lossy(), session.registry).map_err(Error::infrastructure)
 }

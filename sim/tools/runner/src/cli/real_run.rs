@@ -14,6 +14,7 @@ use std::path::Path;
 #[derive(Args)]
 pub struct RealArgs {
     /// The scenario file.
+    #[arg(default_value = super::files::USUAL)]
     pub file: String,
     /// The seed; by default the scenario's own, or 0.
     #[arg(long, env = "STORMPROOF_SEED")]

@@ -25,8 +25,8 @@ use textio::output;
 
 #[derive(Args)]
 pub struct SweepArgs {
-    /// Scenario files, or folders whose *.toml files are run in the order of their names.
-    #[arg(required = true)]
+    /// Scenario files, or folders whose scenarios are run in the order of their names.
+    #[arg(default_value = super::files::USUAL)]
     paths: Vec<String>,
     #[command(flatten)]
     options: Options,
@@ -99,7 +99,7 @@ pub fn sweep(session: &mut Session<'_, '_>, args: &SweepArgs) -> Outcome {
         None => {}
     }
     progress.json = args.json;
-    progress.show_bar();
+    progress.show_bar(options.time);
     let tallies =
         sweep::sweep(&scenarios, session.registry, &options, past, &mut progress).map_err(|error| match error {
             sweep::Stopped::Outdated(why) => Error::Usage(why),
@@ -160,8 +160,10 @@ fn prepare(session: &mut Session<'_, '_>, args: &SweepArgs) -> Result<Vec<Scenar
 
 /// Refuses to sweep an application that does not work even without faults.
 fn rehearse(session: &mut Session<'_, '_>, scenario: &Scenario, run_limit: Duration) -> Result<(), Error> {
+    let bar = super::bar::Bar::waiting(session.console, "trying it without faults");
     let rehearsal = RunLimit::new(run_limit)
         .watch(scenario, 2, "a run without faults", |alarm| scenario.rehearse(session.registry, alarm));
+    drop(bar);
     match rehearsal.map_err(Error::usage)? {
         Rehearsal::Passed => {}
         Rehearsal::Failed(lines) => {

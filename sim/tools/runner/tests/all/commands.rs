@@ -201,7 +201,7 @@ fn usage_errors_exit_2() {
     let folder = Folder::new("usage");
     let file = folder.write("passing.toml", PASSING);
     for (args, why) in [
-        (vec!["run"], "required arguments"),
+        (vec!["replay"], "required arguments"),
         (vec!["rnu"], "unrecognized subcommand"),
         (vec!["run", "no/such.toml"], "cannot read scenario `no/such.toml`"),
         (vec!["run", &file, "--seed", "x"], "invalid value 'x'"),
@@ -210,13 +210,11 @@ fn usage_errors_exit_2() {
         (vec!["sweep", &file, "--shard", "3/2"], "as in 2/8"),
         (vec!["replay", "SP1:cut"], "was it cut?"),
         (vec!["defects", "P99"], "no planted defect `P99`; known: `T01`"),
-        (vec!["check", env!("CARGO_MANIFEST_DIR")], "no *.toml file"),
+        (vec!["check", env!("CARGO_MANIFEST_DIR")], "has no scenario"),
     ] {
         let printed = command(&registry(), &args);
-        // The crate's folder contains a manifest, which `check` reads as a scenario.
-        let expected = if args[0] == "check" { "unknown key `package`" } else { why };
         assert_eq!(printed.exit, Exit::Usage, "{args:?}: {}", printed.err);
-        assert!(printed.err.contains(expected), "{args:?}: {}", printed.err);
+        assert!(printed.err.contains(why), "{args:?}: {}", printed.err);
     }
 }
 
@@ -320,5 +318,26 @@ fn a_noun_agrees_with_its_count() {
     for (one, many) in [("run", "runs"), ("boundary", "boundaries"), ("second crash", "second crashes")] {
         let texts = [0, 1, 11].map(|count| scenario::units::counted(count, one));
         assert_eq!(texts, [format!("0 {many}"), format!("1 {one}"), format!("11 {many}")]);
+    }
+}
+
+#[test]
+fn a_folder_may_hold_the_files_of_other_tools_but_no_broken_scenario() {
+    let folder = Folder::new("others");
+    folder.write("passing.toml", PASSING);
+    folder.write("pyproject.toml", "[project]\nname = 'shop'");
+    let printed = command(&registry(), &["check", &folder.path(".")]);
+    assert!(printed.exit == Exit::Passed && printed.err.contains("pyproject.toml"), "{}", printed.err);
+    for broken in ["nodes = {", "ndoes = { teller = 1 }\n[[workload]]"] {
+        folder.write("broken.toml", broken);
+        assert_eq!(command(&registry(), &["check", &folder.path(".")]).exit, Exit::Usage, "{broken}");
+    }
+}
+
+#[test]
+fn without_a_path_commands_read_the_usual_file() {
+    for name in ["run", "sweep", "check", "shrink", "debug", "history", "crash-points", "bisect"] {
+        let printed = command(&registry(), &[name]);
+        assert!(printed.err.contains("`stormproof.toml`") && printed.err.contains("new --help"), "{}", printed.err);
     }
 }

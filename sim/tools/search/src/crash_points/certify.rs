@@ -16,13 +16,16 @@ use scenario::engine::Engine;
 use scenario::{Verdict, parallel, units};
 use std::time::Instant;
 
+const USUAL_SECOND: Second = Second::Sample(20_000);
+
 /// How thorough the certificate is.
 #[derive(Args, Clone, Copy, Debug)]
 pub struct Options {
-    /// Number of second crashes to try during recoveries, spread evenly and drawn from the seed, or `all`.
-    #[arg(long, value_name = "SAMPLE", default_value = "20000", value_parser = Second::parse)]
+    /// Number of second crashes to try during recoveries, spread evenly and drawn from the seed, or `all`; by default
+    /// 20000, or fewer in a proof with executables.
+    #[arg(long, value_name = "SAMPLE", value_parser = Second::parse)]
     #[arg(help_heading = "Crash points")]
-    second: Second,
+    second: Option<Second>,
     /// Power losses to try at each boundary. Each draws anew which unsynced changes survive.
     #[arg(long, value_name = "N", default_value_t = 3, value_parser = clap::value_parser!(u32).range(1..=1000))]
     #[arg(help_heading = "Crash points")]
@@ -78,6 +81,14 @@ struct BoundaryResult {
 }
 
 impl BaseRun<'_> {
+    /// Keeps at most `count` boundaries, spread evenly. Returns the options with as many second crashes by default.
+    pub(crate) fn sample(&mut self, count: u64, options: Options) -> Options {
+        let list = &mut self.boundaries.list;
+        let numbers = Second::Sample(count).of(list.len() as u64, self.drawn.seed);
+        *list = numbers.into_iter().map(|number| list[number as usize].clone()).collect();
+        Options { second: options.second.or(Some(Second::Sample(count))), ..options }
+    }
+
     /// Certifies a base run that has passed.
     pub fn certify(&self, options: &Options, tick: Tick<'_>) -> Certificate {
         let deadline = options.limit_time.and_then(|limit| Instant::now().checked_add(limit));
@@ -166,7 +177,7 @@ impl Run<'_> {
         let list = &self.base.boundaries.list;
         let plan = &self.base.drawn.plan;
         let total = sample::possible(recoveries);
-        let numbers = self.options.second.of(total, self.base.drawn.seed);
+        let numbers = self.options.second.unwrap_or(USUAL_SECOND).of(total, self.base.drawn.seed);
         let picks = sample::picks(recoveries, &numbers);
         let moments = picks.iter().map(|(index, _)| list[*index].moment);
         certificate.second = (0, total);

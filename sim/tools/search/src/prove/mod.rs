@@ -4,7 +4,7 @@
 
 mod helpers;
 
-use crate::checkout::{Checkout, git};
+use crate::checkout::{self, Build, Checkout, git, named};
 use crate::crash_points::{self, Background};
 use crate::{BaseRun, CrashTarget};
 use contract::Time;
@@ -16,8 +16,10 @@ use scenario::{Exit, Registry, Scenario, Verdict, parallel, program};
 use serde::Serialize;
 use std::borrow::Cow;
 use std::collections::{BTreeMap, BTreeSet};
-use std::path::Path;
 use textio::input;
+
+/// Words with which programs state an assertion, in any language.
+const ASSERTING: [&str; 3] = ["assert", "always", "unreachable"];
 
 /// A failure that is said to be fixed, and how thoroughly to check that.
 pub struct Claim<'a> {
@@ -39,8 +41,8 @@ pub struct Claim<'a> {
     pub reviewed: &'a [String],
     /// How thoroughly to try crash points.
     pub crashes: &'a crash_points::Options,
-    /// Arguments for `cargo build`.
-    pub cargo: &'a [String],
+    /// How to build the commit before the fix.
+    pub build: &'a Build,
 }
 
 /// The checks that a claim has undergone so far.
@@ -76,8 +78,8 @@ pub enum Progress<'a> {
         /// How many there are.
         of: u64,
     },
-    /// It builds the commit before the fix.
-    Building,
+    /// It turns to the commit before the fix.
+    Before(&'a Checkout),
 }
 
 type Tell<'a> = &'a mut dyn FnMut(Progress<'_>);
@@ -136,7 +138,7 @@ impl Claim<'_> {
     /// Whether a change makes an oracle weaker cannot be computed, so every change needs a person's word.
     fn oracles(&self) -> Checked {
         let changed = git(&["diff", "--name-only", "--no-renames", "--no-relative", "--diff-filter=MD", &self.before])?;
-        let helpers = self.changed_helpers(&changed)?;
+        let helpers = [self.changed_helpers(&changed)?, self.changed_checks(&changed)?].concat();
         let mut doubtful = Vec::new();
         for file in changed.iter().filter(|file| !self.reviewed.contains(file)) {
             let signs: &[&str] = match file.rsplit('.').next() {
@@ -164,11 +166,31 @@ impl Claim<'_> {
         })
     }
 
+    /// The changed files that decide whether executables pass: the scenario, what its clients and final checks run, and
+    /// code that has lost an assertion.
+    fn changed_checks(&self, changed: &[String]) -> Result<Vec<String>, String> {
+        if !self.scenario.has_executables() {
+            return Ok(Vec::new());
+        }
+        let top = checkout::top()?;
+        let checks = [named::scenario_files(&self.scenario), named::of_checks(&self.scenario)].concat();
+        let assertions =
+            |text: &str| ASSERTING.map(|word| text.to_lowercase().matches(word).count()).iter().sum::<usize>();
+        let has_lost_one = |file: &str| {
+            let before = git(&["show", &format!("{}:{file}", self.before)]).unwrap_or_default().join("\n");
+            // A deleted file counts as empty, and a binary one has no assertions to count.
+            let now =
+                input::read(top.join(file)).or_else(|it| if it.is_missing() { Ok(String::new()) } else { Err(it) });
+            !file.ends_with(".md") && now.is_ok_and(|now| assertions(&now) < assertions(&before))
+        };
+        Ok(changed.iter().filter(|file| checks.contains(&top.join(file)) || has_lost_one(file)).cloned().collect())
+    }
+
     /// The changed files with code that an oracle depended on before the fix.
     fn changed_helpers(&self, changed: &[String]) -> Result<Vec<String>, String> {
-        let top = git(&["rev-parse", "--show-toplevel"])?.concat();
+        let top = checkout::top()?;
         // A deleted file counts as empty.
-        let current = |file: &str| input::read(Path::new(&top).join(file)).unwrap_or_default();
+        let current = |file: &str| input::read(top.join(file)).unwrap_or_default();
         let mut before = BTreeMap::new();
         let files = git(&["ls-tree", "-r", "--name-only", "--full-tree", &self.before])?;
         for file in files.iter().filter(|file| file.ends_with(".rs")) {
@@ -238,12 +260,18 @@ impl Claim<'_> {
         let scenario = &self.scenario;
         let registry = self.registry;
         let subject = CrashTarget { scenario, registry, seed: self.own.seed, background: Background::Drawn };
-        let base = BaseRun::new(subject, Keep::LITTLE)?;
+        let mut base = BaseRun::new(subject, Keep::LITTLE)?;
+        let all = base.boundaries.list.len();
+        let mut options = *self.crashes;
+        if scenario.has_executables() {
+            // Each point takes up to four runs.
+            options = base.sample(self.runs / 3, options);
+        }
         let replay = |points: &[_]| program::command(&base.command(points));
         if base.verdict.failed() {
             return Ok(failure(&base.verdict, &replay(&[])));
         }
-        let certificate = base.certify(self.crashes, &mut |what, done, of| {
+        let certificate = base.certify(&options, &mut |what, done, of| {
             tell(Progress::Running { what, done, of });
         });
         let first = counted(certificate.struck, "crash point");
@@ -254,6 +282,9 @@ impl Claim<'_> {
                 failure(&failed.verdict, &replay(&points))
             }
             None if certificate.cut_short => (Exit::Vacuous, format!("time was up after {first}")),
+            None if base.boundaries.list.len() < all => {
+                (Exit::Passed, format!("it recovers at {first} of {all}, and from {second}"))
+            }
             None => (Exit::Passed, format!("it recovers at all {first}, and from {second}")),
         })
     }
@@ -262,8 +293,8 @@ impl Claim<'_> {
         let name = self.before_name;
         let seed = self.own.seed;
         let runs = self.runs;
-        tell(Progress::Building);
-        let checkout = Checkout::open(&self.loose, self.cargo)?;
+        let checkout = Checkout::open(&self.loose, self.build)?;
+        tell(Progress::Before(&checkout));
         checkout.switch(&self.before)?;
         let built = checkout.build().map_err(|why| format!("{name} does not build: {why}"))?;
         let signature = self.scenario.expect.signature.as_deref().unwrap_or_default();

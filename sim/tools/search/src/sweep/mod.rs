@@ -58,7 +58,7 @@ use tally::Tally;
 pub trait Watcher {
     /// Called for each finished run, with the index of its scenario.
     fn finished(&mut self, index: usize, scenario: &Scenario, verdict: &Verdict) -> std::io::Result<()>;
-    /// Called after each chunk: with the number of runs done, planned (if known) and failed.
+    /// Called before the first chunk and after each: with the number of runs done, planned (if known) and failed.
     fn tick(&mut self, runs: u64, planned: Option<u64>, failed: u64);
     /// Called when the queue fails, and when it works again.
     fn note(&mut self, _message: &str) {}
@@ -158,6 +158,7 @@ pub fn sweep(
     if totals.is_complete {
         return Ok(totals.finish());
     }
+    watcher.tick(totals.runs, sweep.schedule.planned(), totals.failed);
     let watcher = RefCell::new(watcher);
     let mut outcome = Ok(());
     let collect = |result: ChunkResult| {

@@ -70,6 +70,13 @@ impl NodeGroup {
         self.program.as_ref()?.spec.executable.as_deref()
     }
 
+    /// The shell commands and the arguments of its program.
+    pub fn command_texts(&self) -> Vec<&str> {
+        let commands = self.executable().into_iter().flat_map(|it| it.application.commands());
+        let arguments = self.program.iter().flat_map(|it| &it.spec.args).map(String::as_str);
+        commands.chain(self.setup()).chain(arguments).collect()
+    }
+
     pub(crate) fn is_executable_server(&self) -> bool {
         self.role.kind == RoleKind::System && self.executable().is_some()
     }

@@ -32,7 +32,7 @@ The exit code is that of a failing run, or 6 if --diff has code that no run reac
     Cover(coverage::CoverArgs),
     /// Measures how many random mistakes sweeps find and explain.
     #[command(
-        after_help = "It builds a copy of the project with all mutants. Those that a sweep misses face the tests of their
+        after_help = "It builds a copy of the project with all mutants. Those that a sweep misses face the tests of their \
 crate. Run it again to resume.
 
 Examples:

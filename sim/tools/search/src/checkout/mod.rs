@@ -1,35 +1,71 @@
-//! Builds this program at other commits, and runs a scenario there.
+//! Runs a scenario at other commits.
 //!
-//! The work happens in a clone below Cargo's target folder. The user's files, index and branches are never touched, and
-//! the clone's own build is kept, so that Cargo compiles only what differs from the commit before.
+//! The work happens in a clone, so the user's files, index and branches are never touched.
+//!
+//! - Roles in Rust are part of the program, so Cargo builds it at each commit. The clone is below Cargo's target folder,
+//!   and its build is kept, so that Cargo compiles only what differs from the commit before.
+//! - If all roles are executables, this program runs them on the commit's files. The clone is in git's own folder, where
+//!   no tool of the project looks, and is deleted afterwards.
 
 #![allow(clippy::disallowed_types, clippy::disallowed_methods, reason = "it runs git and cargo")]
 
+pub mod named;
+mod supplies;
+
+use clap::Args;
 use explain::story::{Divergence, Transcript};
 use scenario::Scenario;
 use scenario::file::Strategy;
+use scenario::token::Token;
+use scenario::units::counted;
 use serde_json::Value;
 use std::collections::BTreeMap;
 use std::fs::{self, File};
+use std::io::ErrorKind;
 use std::ops::Range;
 use std::path::{Path, PathBuf};
 use std::process::{Command, Output};
+use supplies::Supplies;
 use textio::input;
+
+/// The most ignored files that a note names.
+const IGNORED_SHOWN: usize = 4;
+
+// Clap would show a doc comment here as the description of each command that has these flags.
+#[allow(missing_docs, reason = "how to build another commit")]
+#[derive(Args, Clone, Debug, Default)]
+pub struct Build {
+    /// A shell command that makes another commit's executables ready, such as `make` or `npm ci`. It runs in the clone.
+    #[arg(long, value_name = "COMMAND")]
+    pub build: Option<String>,
+    /// For roles in Rust: arguments for `cargo build`, such as --release or -p NAME.
+    #[arg(last = true)]
+    pub cargo: Vec<String>,
+}
 
 /// A clone of the repository around the current folder.
 pub struct Checkout {
     root: PathBuf,
     /// The counterpart of the current folder in the clone.
     here: PathBuf,
-    cargo: Vec<String>,
+    build: Build,
+    needs_cargo: bool,
+    /// Where the scenario is read at each commit.
+    scenario: PathBuf,
+    /// What is written there; `None` if the commit's own file counts.
+    text: Option<String>,
+    /// The counterparts of the scenario's files.
+    scenario_files: Vec<PathBuf>,
+    /// `None` without executables, because actors read no file of the project.
+    supplies: Option<Supplies>,
     /// Two commands in one clone would test each other's commits.
     _lock: File,
 }
 
-/// The program at one commit. Valid until the next build.
-pub struct Built {
+/// The program for one commit. Valid until the next switch.
+pub struct Built<'c> {
+    checkout: &'c Checkout,
     program: PathBuf,
-    scenario: PathBuf,
 }
 
 /// The files that a build has read, as the rule for `make` that Cargo writes; `None` if it has written none.
@@ -52,8 +88,8 @@ pub use explain::locate::tracee::Changes;
 /// The differences between a commit and the working tree, including Rust files that git does not know yet.
 pub fn changes(since: &str) -> Result<Changes, String> {
     let commit = commit(since)?;
-    let top = git(&["rev-parse", "--show-toplevel"])?.concat();
-    let root = PathBuf::from(&top).canonicalize().map_err(|error| format!("{top}: {error}"))?;
+    let root = top()?;
+    let top = root.to_string_lossy();
     let plain =
         ["--no-color", "--no-ext-diff", "--no-textconv", "--dst-prefix=b/", "--inter-hunk-context=0", "--unified=0"];
     let mut changes = hunks(&git(&[&["-C", &top, "diff"], &plain[..], &[&commit, "--", "*.rs"]].concat())?, &root);
@@ -90,20 +126,23 @@ fn hunks(diff: &[String], root: &Path) -> Changes {
 
 /// Repeats a run at `commit`, and finds the first event that differs from the transcript.
 pub fn divergence_at(
+    checkout: &Checkout,
     scenario: &Scenario,
     seed: u64,
     commit: &str,
-    cargo: &[String],
     transcript: &Transcript,
 ) -> Result<Option<Divergence>, String> {
-    let checkout = Checkout::open(scenario, cargo)?;
     checkout.switch(commit)?;
     let built = checkout.build()?;
-    let file = built.scenario.with_file_name("transcript.json");
+    let file = checkout.root.with_file_name("transcript.json");
     let broken = |error| format!("cannot write beside {}: {error}", file.display());
     fs::write(&file, serde_json::json!(transcript).to_string()).map_err(broken)?;
-    let mut explain = Command::new(&built.program);
-    explain.arg("explain").arg(&built.scenario).arg(format!("--seed={seed}")).arg("--against").arg(&file);
+    let path = checkout.scenario.to_string_lossy().into_owned();
+    // Only a token has the strategy, the aim and the forks that the file lacks. Another build gets them in its text.
+    let run =
+        if checkout.needs_cargo { path } else { Token { path, ..Token::unfinished(scenario, seed, "") }.to_string() };
+    let mut explain = checkout.command(&built.program);
+    explain.args(["explain", &run, &format!("--seed={seed}"), "--against"]).arg(&file);
     let printed = succeeds(&mut explain).map_err(|why| match why.to_string() {
         why if why.contains("--against") => "its release of Stormproof cannot compare runs; use `bisect`".to_owned(),
         why => why,
@@ -113,13 +152,32 @@ pub fn divergence_at(
     serde_json::from_value(answer["divergence"].clone()).map_err(|why| why.to_string())
 }
 
-/// Our folder below Cargo's target folder.
-pub fn scratch() -> Result<PathBuf, String> {
-    let printed = succeeds(Command::new("cargo").args(["metadata", "--no-deps", "--format-version=1"]))?;
-    let metadata: Value = serde_json::from_str(&printed).unwrap_or_default();
-    let folder = PathBuf::from(metadata["target_directory"].as_str().unwrap_or("target")).join("stormproof");
-    fs::create_dir_all(&folder).map_err(|error| format!("cannot make {}: {error}", folder.display()))?;
-    Ok(folder)
+/// Whether a role of the scenario is Rust code in this program.
+pub fn needs_cargo(scenario: &Scenario) -> bool {
+    scenario.groups.iter().any(|group| group.executable().is_none())
+}
+
+/// Our folder for this scenario's clone.
+pub fn scratch(scenario: &Scenario) -> Result<PathBuf, String> {
+    let parent = if needs_cargo(scenario) {
+        let printed = succeeds(Command::new("cargo").args(["metadata", "--no-deps", "--format-version=1"]));
+        let printed = printed.map_err(|why| {
+            format!("{} has roles in Rust, so run this in the Cargo project that builds them ({why})", scenario.path)
+        })?;
+        let metadata: Value = serde_json::from_str(&printed).unwrap_or_default();
+        metadata["target_directory"].as_str().unwrap_or("target").to_owned()
+    } else {
+        git(&["rev-parse", "--absolute-git-dir"])?.concat()
+    };
+    let folder = Path::new(&parent).join("stormproof");
+    let made = fs::create_dir_all(&folder).and_then(|()| folder.canonicalize());
+    made.map_err(|error| format!("cannot make {}: {error}", folder.display()))
+}
+
+/// The top of the working tree.
+pub fn top() -> Result<PathBuf, String> {
+    let top = git(&["rev-parse", "--show-toplevel"])?.concat();
+    Path::new(&top).canonicalize().map_err(|error| format!("{top}: {error}"))
 }
 
 /// Why git, Cargo or a built program gave no result.
@@ -158,7 +216,7 @@ fn succeeds(command: &mut Command) -> Result<String, CommandError> {
 fn complaint(output: &Output) -> String {
     let text = String::from_utf8_lossy(&output.stderr);
     let line = text.lines().find(|line| line.starts_with("error")).or(text.lines().next());
-    line.map_or_else(|| output.status.to_string(), str::to_owned)
+    line.map_or_else(|| output.status.to_string(), |line| line.trim_start_matches("error: ").to_owned())
 }
 
 /// Older commits understand a file best as it is written. But a path in it would lead nowhere, it lacks a token's
@@ -175,24 +233,78 @@ fn text_of(scenario: &Scenario) -> Result<String, String> {
     Ok(plain.text())
 }
 
+impl Build {
+    /// Refuses what the scenario has no use for.
+    pub fn check(&self, scenario: &Scenario) -> Result<(), String> {
+        let path = &scenario.path;
+        if !self.cargo.is_empty() && !needs_cargo(scenario) {
+            Err(format!("{path} has no role in Rust, so Cargo does not run; build executables with --build COMMAND"))
+        } else if self.build.is_some() && !scenario.has_executables() {
+            Err(format!("{path} has no executable for --build to make; give Cargo its arguments after `--`"))
+        } else {
+            Ok(())
+        }
+    }
+}
+
 impl Checkout {
-    /// Makes the clone, or uses it again. `cargo` are arguments for `cargo build`.
-    pub fn open(scenario: &Scenario, cargo: &[String]) -> Result<Checkout, String> {
-        let folder = scratch()?.join("commits");
+    /// Makes the clone, or uses it again.
+    pub fn open(scenario: &Scenario, build: &Build) -> Result<Checkout, String> {
+        let folder = scratch(scenario)?.join("commits");
         let broken = |error| format!("cannot write to {}: {error}", folder.display());
         fs::create_dir_all(&folder).map_err(broken)?;
         let lock = File::create(folder.join("lock")).map_err(broken)?;
         lock.try_lock().map_err(|_| {
             format!("another `bisect`, `prove` or `explain --since` uses {}; wait for it", folder.display())
         })?;
-        fs::write(folder.join("scenario.toml"), text_of(scenario)?).map_err(broken)?;
-        let root = folder.join("clone");
-        if !root.join(".git").exists() {
-            let origin = git(&["rev-parse", "--show-toplevel"])?.concat();
-            git(&["clone", "--quiet", "--shared", "--no-checkout", &origin, &root.to_string_lossy()])?;
-        }
+        let (top, root) = (top()?, folder.join("clone"));
         let here = root.join(git(&["rev-parse", "--show-prefix"])?.concat());
-        Ok(Checkout { root, here, cargo: cargo.to_vec(), _lock: lock })
+        let needs_cargo = needs_cargo(scenario);
+        let mut supplies = None;
+        let mut file = folder.join("scenario.toml");
+        let mut text = needs_cargo.then(|| text_of(scenario)).transpose()?;
+        let in_clone = |path: &Path| Some(root.join(path.strip_prefix(&top).ok()?));
+        if scenario.has_executables() {
+            // A command that was killed has left files that may be outdated by now.
+            fs::remove_dir_all(&root)
+                .or_else(|it| if it.kind() == ErrorKind::NotFound { Ok(()) } else { Err(it) })
+                .map_err(broken)?;
+            supplies = Some(Supplies::of(&top, &root, &named::all(scenario), build.build.is_some())?);
+            let own = named::real(scenario.path.as_ref()).filter(|own| !own.starts_with(folder.with_file_name("")));
+            let own = own.and_then(|own| in_clone(&own));
+            // A saved failure is the question, so it is the same at each commit. The scenario that it refers to is not.
+            if text.is_none() && (own.is_none() || scenario.saved_seed().is_some()) {
+                text = Some(input::source(&scenario.path)?);
+            }
+            file = own.unwrap_or_else(|| here.join(".stormproof-run.toml"));
+        }
+        if !root.join(".git").exists() {
+            git(&["clone", "--quiet", "--shared", "--no-checkout", &top.to_string_lossy(), &root.to_string_lossy()])?;
+        }
+        let scenario_files = named::scenario_files(scenario).iter().filter_map(|file| in_clone(file)).collect();
+        let build = build.clone();
+        Ok(Checkout { root, here, build, needs_cargo, scenario: file, text, scenario_files, supplies, _lock: lock })
+    }
+
+    /// Whether anything is built at each commit.
+    pub fn builds(&self) -> bool {
+        self.needs_cargo || self.build.build.is_some()
+    }
+
+    /// Warns that the results of an earlier build would be the same at each commit.
+    pub fn note(&self) -> Option<String> {
+        let ignored = &self.supplies.as_ref().filter(|_| self.build.build.is_none())?.ignored;
+        let mut names = Vec::from_iter(ignored.iter().take(IGNORED_SHOWN).map(|path| path.display().to_string()));
+        names.extend(
+            ignored.get(IGNORED_SHOWN..).filter(|rest| !rest.is_empty()).map(|rest| counted(rest.len(), "other")),
+        );
+        (!names.is_empty()).then(|| {
+            format!(
+                "note: other commits get your copy of what git ignores: {}\n      \
+                 If some of that is built from the code, add --build COMMAND",
+                names.join(", ")
+            )
+        })
     }
 
     /// Switches to a commit.
@@ -200,30 +312,69 @@ impl Checkout {
         // If the clone were damaged, git would otherwise look further up, and find the user's repository.
         let root = self.root.to_string_lossy();
         let done = git(&["-C", &root, "--git-dir=.git", "checkout", "--quiet", "--force", "--detach", commit]);
-        done.map(drop).map_err(|why| format!("{why}; delete {root} and try again"))
+        done.map_err(|why| format!("{why}; delete {root} and try again"))?;
+        let broken = |error| format!("cannot write to {root}: {error}");
+        self.supplies.as_ref().map_or(Ok(()), Supplies::add)?;
+        if let Some(text) = &self.text {
+            // It may be a link to the user's file.
+            let _ = fs::remove_file(&self.scenario);
+            textio::output::replace(&self.scenario, text.as_bytes()).map_err(broken)?;
+        }
+        let Some(supplies) = &self.supplies else { return Ok(()) };
+        fs::create_dir_all(&self.here).map_err(broken)?;
+        self.scenario_files.iter().chain([&self.scenario]).try_for_each(|file| supplies.relocate(file)).map_err(broken)
     }
 
-    /// Builds the current commit; an error is the compiler's first.
-    pub fn build(&self) -> Result<Built, String> {
+    /// Builds what the current commit needs; an error is the build's first.
+    pub fn build(&self) -> Result<Built<'_>, String> {
+        if let Some(command) = &self.build.build {
+            // Cargo would otherwise replace the user's own build.
+            succeeds(self.command("sh".as_ref()).env_remove("CARGO_TARGET_DIR").args(["-c", command]))?;
+        }
+        let own = std::env::current_exe().map_err(|error| format!("cannot find this program: {error}"))?;
+        if !self.needs_cargo {
+            return Ok(Built { checkout: self, program: own });
+        }
         let mut cargo = Command::new("cargo");
         cargo.current_dir(&self.here).env("CARGO_TARGET_DIR", self.root.with_file_name("target"));
-        cargo.args(["build", "--color=never", "--message-format=json-render-diagnostics"]).args(&self.cargo);
+        cargo.args(["build", "--color=never", "--message-format=json-render-diagnostics"]).args(&self.build.cargo);
         let program = |line| Some(PathBuf::from(serde_json::from_str::<Value>(line).ok()?["executable"].as_str()?));
         let printed = succeeds(&mut cargo)?;
         let programs: Vec<PathBuf> = printed.lines().filter_map(program).collect();
-        let own = std::env::current_exe().unwrap_or_default();
         let program = programs.iter().find(|program| programs.len() == 1 || program.file_name() == own.file_name());
         let program = program.ok_or("the build has several programs, or none: add `-- --bin NAME`")?.clone();
-        Ok(Built { program, scenario: self.root.with_file_name("scenario.toml") })
+        Ok(Built { checkout: self, program })
+    }
+
+    /// A command that finds the clone's executables and scripts instead of the user's.
+    fn command(&self, program: &Path) -> Command {
+        let mut command = Command::new(program);
+        if let Some(supplies) = &self.supplies {
+            command.current_dir(&self.here).envs(supplies.variables());
+        }
+        command
     }
 }
 
-impl Built {
+impl Drop for Checkout {
+    fn drop(&mut self) {
+        // It may hold copies of private files.
+        if self.supplies.is_some() {
+            let _ = fs::remove_dir_all(&self.root);
+        }
+    }
+}
+
+impl Built<'_> {
     /// Sweeps the scenario, and counts the failures of each signature. An error says why the program refused.
     pub fn failures(&self, seeds: &Range<u64>) -> Result<BTreeMap<String, u64>, String> {
         let seeds = format!("--seeds={}..{}", seeds.start, seeds.end);
-        let output =
-            output(Command::new(&self.program).arg("sweep").arg(&self.scenario).args([&seeds, "--all", "--json"]))?;
+        let mut sweep = self.checkout.command(&self.program);
+        sweep.arg("sweep").arg(&self.checkout.scenario).args([&seeds, "--all", "--json"]);
+        if !self.checkout.needs_cargo {
+            sweep.arg("--recheck=0");
+        }
+        let output = output(&mut sweep)?;
         let printed = String::from_utf8_lossy(&output.stdout);
         let summary: Value = serde_json::from_str(printed.lines().last().unwrap_or_default()).unwrap_or_default();
         let failures = summary["scenarios"][0]["failures"].as_array().ok_or_else(|| complaint(&output))?;
@@ -235,7 +386,10 @@ impl Built {
 
     /// The files that the program was built from.
     pub fn inputs(&self) -> Inputs {
-        Inputs(fs::read_to_string(self.program.with_extension("d")).ok().map(|rule| rule.replace("\\ ", " ")))
+        // Executables may read any file.
+        let rule =
+            fs::read_to_string(self.program.with_extension("d")).ok().filter(|_| self.checkout.supplies.is_none());
+        Inputs(rule.map(|rule| rule.replace("\\ ", " ")))
     }
 }
 
