@@ -163,7 +163,9 @@ impl Night {
         let summary: serde_json::Value = serde_json::from_slice(&kept).unwrap_or_default();
         for kept in summary["kept"].as_array().into_iter().flatten().filter(|kept| kept["negative"] == false) {
             let text = |name: &str| kept[name].as_str().unwrap_or_default();
-            let Some(cause) = self.causes.get_mut(&key("failure", text("signature"))) else { continue };
+            // A failure that an earlier sweep stored has no line among the results.
+            let cause = self.cause(&key("failure", text("signature")), text("signature"));
+            cause.runs = cause.runs.max(1);
             let read = |name| fs::read_to_string(folder.join(text("folder")).join(name)).ok();
             if cause.scenario.is_none() {
                 cause.scenario = read("minimal.toml").filter(|text| text.len() <= SCENARIO_MAX);

@@ -3,10 +3,13 @@
 //! A run may fail in a healed copy, which the engine runs all at once after the run itself has passed. And a stalled run
 //! goes on until its time limit, long after the last thing of interest. Every pass over a run uses this module, so that all
 //! see the same events.
+//!
+//! A pass over executables takes seconds, so the first one records all that a report needs, and usually no other follows.
 
 use crate::nearest::quiet;
+use crate::record::{self, EVENTS_MAX};
 use contract::Time;
-use scenario::engine::{End, Engine, Phase};
+use scenario::engine::{Alarm, End, Engine, Phase};
 use scenario::liveness::Check;
 use scenario::{Drawn, Registry, Scenario};
 
@@ -21,6 +24,8 @@ pub(crate) struct Course {
     pub end: Engine,
     /// The number of the last event of interest.
     pub last: u64,
+    /// Whether `end` has kept notes, firings and logs.
+    is_narrated: bool,
 }
 
 impl Course {
@@ -28,14 +33,43 @@ impl Course {
     pub fn whole(scenario: &Scenario, registry: &Registry, drawn: &Drawn) -> Course {
         let mut end = scenario.checked_engine(registry, &quiet(drawn));
         end.run_out();
-        Course { last: end.world().events(), end }
+        Course { last: end.world().events(), end, is_narrated: false }
+    }
+
+    /// Covers every event, as the first pass of a report. `explains` is that of the engine.
+    pub fn first(
+        scenario: &Scenario,
+        registry: &Registry,
+        drawn: &Drawn,
+        explains: bool,
+        alarm: Option<Alarm>,
+    ) -> Course {
+        let is_narrated = scenario.has_executables();
+        let mut end = if is_narrated {
+            let mut engine = record::narrating(scenario, registry, drawn).keeping_logs();
+            engine.world_mut().keep_notes(1..u64::MAX);
+            engine
+        } else {
+            scenario.checked_engine(registry, &quiet(drawn))
+        };
+        (end.explains, end.alarm) = (explains, alarm);
+        end.run_out();
+        end.alarm = None;
+        Course { last: end.world().events(), end, is_narrated }
+    }
+
+    /// The whole course, [abridged](Course::abridge).
+    pub fn abridged(scenario: &Scenario, registry: &Registry, drawn: &Drawn) -> Course {
+        Course::abridge(Course::whole(scenario, registry, drawn), scenario, registry, drawn)
     }
 
     /// Covers a stall only until shortly after its onset: when the first oracle begins to wait for what the verdict names.
-    pub fn abridged(scenario: &Scenario, registry: &Registry, drawn: &Drawn) -> Course {
-        let whole = Course::whole(scenario, registry, drawn);
+    pub fn abridge(whole: Course, scenario: &Scenario, registry: &Registry, drawn: &Drawn) -> Course {
         let is_stall = *whole.end.phase() == Phase::Over(End::NotConverged);
         let Some(healed) = whole.end.healed().filter(|_| is_stall).map(|world| world.events()) else { return whole };
+        if whole.last <= healed + TAIL {
+            return whole;
+        }
         let mut engine = scenario.checked_engine(registry, &quiet(drawn));
         engine.follow(whole.check(), healed + 1);
         let awaited = whole.end.judge.panel.pending();
@@ -57,7 +91,17 @@ impl Course {
         let mut end = scenario.checked_engine(registry, &quiet(drawn));
         let check = end.checks.iter().find(|check| Some(check.at) == copied_at).cloned();
         end.follow(check.as_ref(), last + 1);
-        Course { last, end }
+        Course { last, end, is_narrated: false }
+    }
+
+    /// Whether `end` still has the notes of the events of interest, so that no further pass is needed for them.
+    pub fn has_notes(&self) -> bool {
+        self.is_narrated && (!self.is_abridged() || self.end.world().events() <= EVENTS_MAX as u64)
+    }
+
+    /// Whether `end` has kept the logs of the nodes.
+    pub fn has_logs(&self) -> bool {
+        self.is_narrated
     }
 
     /// The liveness check whose copy failed, if one did.

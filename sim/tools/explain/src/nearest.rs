@@ -1,11 +1,12 @@
 //! Finds the nearest run that passes. It first tries the same seed with single faults removed, then without one kind of
-//! fault, then without any, and finally other seeds.
+//! fault, then without any, and finally other seeds. Executables get one try, without the likeliest occurrence of a fault.
 
 use crate::causes::Slice;
+use crate::course::Course;
 use crate::model::Run;
 use contract::Time;
 use kernel::{FaultKind, What};
-use scenario::engine::Engine;
+use scenario::engine::Alarm;
 use scenario::run::Keep;
 use scenario::{Drawn, Registry, Scenario};
 use std::collections::{BTreeMap, BTreeSet};
@@ -19,9 +20,6 @@ const OCCURRENCES_MAX: usize = 48;
 const SEEDS_MAX: u64 = 64;
 /// Event budget of the whole search: about a second.
 const EVENTS_MAX: u64 = 1_000_000;
-/// What an event and a start of an executable count, so that its search takes a few seconds.
-const EXECUTABLE_EVENT: u64 = 30;
-const EXECUTABLE_START: u64 = 15_000;
 
 /// How the input of the passing run differs from that of the failing one.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -56,8 +54,8 @@ pub(crate) struct Nearest {
     pub change: Change,
     /// A description that completes "the nearest passing run is ...".
     pub words: String,
-    /// The run when it is over.
-    pub end: Engine,
+    /// The run.
+    pub course: Course,
 }
 
 /// Searches for the nearest passing run and calls `tick` for each try. If there is none, the error says why.
@@ -67,34 +65,38 @@ pub(crate) fn search(
     drawn: &Drawn,
     run: &Run,
     slice: &Slice,
+    alarm: Option<&Alarm>,
     mut tick: impl FnMut(u64),
 ) -> Result<Nearest, String> {
     let mut tried = 0;
     let mut events = 0;
     let mut failures: BTreeMap<String, u64> = BTreeMap::new();
-    for change in candidates(drawn, run, slice) {
-        if events > EVENTS_MAX {
+    let mut changes = candidates(drawn, run, slice);
+    if scenario.has_executables() {
+        if run.windows.is_empty() {
+            return Err("it fails without any fault".to_owned());
+        }
+        changes.retain(|change| !matches!(change, Change::Message { .. }));
+    }
+    for change in changes {
+        if events > EVENTS_MAX || (tried > 0 && scenario.has_executables()) {
             return Err(format!("the runs are long, and the search ended after {tried}; {}", most(&failures, run)));
         }
         tried += 1;
         tick(tried);
         let Some(changed) = apply(scenario, drawn, run, &change) else { continue };
-        let mut engine = scenario.checked_engine(registry, &quiet(&changed));
-        engine.explains = false;
-        engine.run_out();
-        let end = engine.clone();
-        let verdict = scenario.finish(changed.seed, engine.run()).verdict;
-        events += if scenario.has_executables() {
-            verdict.events * EXECUTABLE_EVENT + verdict.coverage.get("system.boot").unwrap_or(&0) * EXECUTABLE_START
-        } else {
-            verdict.events
-        };
+        let course = Course::first(scenario, registry, &changed, false, alarm.cloned());
+        let verdict = scenario.finish(changed.seed, course.end.clone().run()).verdict;
+        if verdict.is_late() {
+            return Err("the search was stopped".to_owned());
+        }
+        events += verdict.events;
         if !verdict.failed() {
             let mut words = words(&change, drawn, run);
             if matches!(change, Change::Seed(_)) && !failures.is_empty() {
                 words += &format!(" ({})", most(&failures, run));
             }
-            return Ok(Nearest { drawn: changed, change, words, end });
+            return Ok(Nearest { drawn: changed, change, words, course });
         }
         *failures.entry(verdict.signature.clone().unwrap_or_default()).or_default() += 1;
     }

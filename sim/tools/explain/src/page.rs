@@ -76,8 +76,9 @@ fn embeddable(data: &Value) -> String {
 
 /// All data of the page. Times are in nanoseconds; events are referenced by their index in `events`.
 pub fn data(report: &Report) -> Value {
-    let Report { title, sentence, about, failing, slice, faults, spots, curve, sites, passing, alone, untraced } =
-        report;
+    let Report {
+        title, sentence, about, failing, slice, faults, spots, curve, sites, passing, alone, untraced, ..
+    } = report;
     let verdict = &failing.verdict;
     json!({
         "format": 1,

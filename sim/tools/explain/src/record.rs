@@ -2,11 +2,12 @@
 
 use crate::course::Course;
 use crate::model::{Deed, Effect, Event, Message, Process, Run, WAKE_UP, Window, WindowKind, index, is_hosted};
-use crate::{changes, nearest, touched};
+use crate::{changes, touched};
 use contract::plan::{Plan, ProcessPlan, RoleKind};
 use contract::timer::Alarm;
 use contract::{NodeId, Time};
 use kernel::{FaultSpec, Happening, Note, What, World};
+use scenario::engine::Engine;
 use scenario::{Drawn, Registry, Scenario, legible};
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -20,27 +21,38 @@ pub(crate) fn with_notes(scenario: &Scenario, registry: &Registry, drawn: &Drawn
     along(&Course::whole(scenario, registry, drawn), scenario, registry, drawn)
 }
 
-/// Records the events of a course.
-pub(crate) fn along(course: &Course, scenario: &Scenario, registry: &Registry, drawn: &Drawn) -> Run {
-    let quiet = nearest::quiet(drawn);
+/// A run that is about to start, and keeps what its model needs.
+pub(crate) fn narrating(scenario: &Scenario, registry: &Registry, drawn: &Drawn) -> Engine {
     let mut drawn = drawn.clone();
     drawn.settings.trace_capacity = EVENTS_MAX;
     drawn.settings.narrate = true;
     drawn.settings.finder = kernel::Finder(scenario::places::here);
-    let mut engine = scenario.checked_engine(registry, &drawn).recording();
+    scenario.checked_engine(registry, &drawn).recording().recording_firings(EVENTS_MAX as u64)
+}
+
+/// Records the events of a course. Repeats them unless the course has their notes.
+pub(crate) fn along(course: &Course, scenario: &Scenario, registry: &Registry, drawn: &Drawn) -> Run {
     let mut outline = oracles::Outline::default();
-    while course.continues(&engine) {
-        course.advance(&mut engine);
-        for seen in &engine.take_history() {
-            outline.see(seen);
+    let repeated = (!course.has_notes()).then(|| {
+        let mut engine = narrating(scenario, registry, drawn);
+        while course.continues(&engine) {
+            course.advance(&mut engine);
+            engine.take_history().iter().for_each(|seen| outline.see(seen));
         }
+        engine
+    });
+    let ended = course.end.clone().run();
+    let (engine, last) = repeated.as_ref().map_or((&course.end, course.last), |engine| (engine, u64::MAX));
+    if repeated.is_none() {
+        ended.history.iter().filter(|seen| seen.event <= last).for_each(|seen| outline.see(seen));
     }
     let healed = engine.healed_at().map(|at| at.0);
-    let verdict = scenario.finish(drawn.seed, course.end.clone().run()).verdict;
+    let verdict = scenario.finish(drawn.seed, ended).verdict;
     let world = engine.world();
     let plan = world.plan();
-    let mut taken = Taken { run: empty(verdict, plan, healed, world.now()), kinds: BTreeMap::new() };
-    for happening in world.happenings() {
+    let end = world.happenings().find(|it| it.event == last && last < world.events()).map_or(world.now(), |it| it.at);
+    let mut taken = Taken { run: empty(verdict, plan, healed, end), kinds: BTreeMap::new() };
+    for happening in world.happenings().take_while(|it| it.event <= last) {
         taken.event(&happening);
     }
     let mut run = taken.run;
@@ -51,10 +63,10 @@ pub(crate) fn along(course: &Course, scenario: &Scenario, registry: &Registry, d
     }
     run.tree = outline.lines(plan, None);
     run.left_out = run.events.first().map_or(0, |first| first.number - 1);
-    windows(&mut run, &drawn, world, &engine.core());
+    windows(&mut run, drawn, world, &engine.core());
     taken_back(&mut run);
     fates(&mut run);
-    touched::tie(&mut run, world, &touched::touches(course, scenario, registry, &quiet));
+    touched::tie(&mut run, world, &touched::touches(engine, drawn));
     run
 }
 
@@ -161,7 +173,7 @@ fn shortened(text: &str) -> String {
 fn windows(run: &mut Run, drawn: &Drawn, world: &World, core: &BTreeSet<NodeId>) {
     let limit = run.healed.unwrap_or(run.end);
     let mut open: BTreeMap<u32, usize> = BTreeMap::new();
-    for (at, happening) in world.happenings().enumerate() {
+    for (at, happening) in world.happenings().take(run.events.len()).enumerate() {
         let Some((slot, occurrence)) = happening.fault else { continue };
         if happening.what == What::Relief {
             if let Some(window) = open.remove(&slot) {

@@ -13,8 +13,9 @@ use crate::record;
 use crate::sites::{self, Site};
 use contract::Time;
 use contract::plan::Plan;
-use scenario::engine::Engine;
-use scenario::{Blame, DiskNeeds, Drawn, Exit, Registry, Scenario};
+use scenario::engine::{Alarm, End, Ended, Phase};
+use scenario::{Blame, Drawn, Exit, Registry, Scenario};
+use std::sync::{Mutex, MutexGuard, PoisonError};
 
 /// An explained run.
 pub struct Report {
@@ -42,6 +43,8 @@ pub struct Report {
     pub passing: Option<Passing>,
     /// Why no passing run was found, if one was searched for.
     pub alone: Option<String>,
+    /// The first pass over executables, which saves their story another one.
+    course: Mutex<Option<Course>>,
 }
 
 /// A passing run to compare with.
@@ -56,21 +59,27 @@ pub struct Passing {
 
 impl Report {
     /// Runs `drawn` and, if it fails, searches for the nearest run that passes. Calls `tick` for each try.
-    pub fn new(scenario: &Scenario, registry: &Registry, drawn: &Drawn, mut tick: impl FnMut(u64)) -> Report {
-        let (mut report, blame) = Report::with_blame(scenario, registry, drawn);
-        let Report { failing, slice, .. } = &report;
-        if !failing.verdict.failed() {
+    pub fn new(scenario: &Scenario, registry: &Registry, drawn: &Drawn, tick: impl FnMut(u64)) -> Report {
+        Report::without_passing(scenario, registry, drawn).with_passing(scenario, registry, drawn, None, tick)
+    }
+
+    /// Adds the nearest run that passes, or why there is none. Calls `tick` for each try, and gives up at the alarm.
+    pub fn with_passing(
+        self,
+        scenario: &Scenario,
+        registry: &Registry,
+        drawn: &Drawn,
+        alarm: Option<&Alarm>,
+        tick: impl FnMut(u64),
+    ) -> Report {
+        let mut report = self;
+        let Report { failing, slice, alone, .. } = &report;
+        if !failing.verdict.failed() || alone.is_some() {
             return report;
         }
-        // A run that avoids a gap or a limit says nothing about the program, and reaching a limit again is slow.
-        if blame.is_some_and(|blame| blame != Blame::Program) {
-            report.alone = Some("the failure is not the program's, so no other run was tried".to_owned());
-            return report;
-        }
-        match nearest::search(scenario, registry, drawn, failing, slice, &mut tick) {
+        match nearest::search(scenario, registry, drawn, failing, slice, alarm, tick) {
             Ok(nearest) => {
-                let course = Course { last: nearest.end.world().events(), end: nearest.end };
-                let mut run = record::along(&course, scenario, registry, &nearest.drawn);
+                let mut run = record::along(&nearest.course, scenario, registry, &nearest.drawn);
                 record::number_like(&mut run.windows, &failing.windows);
                 // A run with another seed differs from the start, and runs without their beginnings cannot be aligned.
                 let is_comparable = !matches!(nearest.change, Change::Seed(_)) && failing.left_out + run.left_out == 0;
@@ -83,11 +92,22 @@ impl Report {
         report
     }
 
-    /// Adds to the facts what the failure needs from its disk. Call it after the story is made, which ranks its steps
-    /// by the oracle's facts.
-    pub fn diagnose_disk(&mut self, scenario: &Scenario, registry: &Registry) -> Option<DiskNeeds> {
-        scenario.diagnose_disk(registry, &mut self.failing.verdict, None, &Engine::run);
-        self.failing.verdict.disk.clone()
+    /// The end of the explained run, with its logs. For executables, call it before the story is made, which saves a run.
+    pub fn ended(&self, scenario: &Scenario, registry: &Registry, drawn: &Drawn) -> Ended {
+        let kept = self.kept_course().as_ref().map(|course| course.end.clone());
+        let mut engine =
+            kept.unwrap_or_else(|| scenario.checked_engine(registry, &nearest::quiet(drawn)).keeping_logs());
+        engine.explains = false;
+        engine.run()
+    }
+
+    /// The course of the explained run. The story changes its world, so a second call repeats the run.
+    pub(crate) fn take_course(&self, scenario: &Scenario, registry: &Registry, drawn: &Drawn) -> Course {
+        self.kept_course().take().unwrap_or_else(|| Course::abridged(scenario, registry, drawn))
+    }
+
+    fn kept_course(&self) -> MutexGuard<'_, Option<Course>> {
+        self.course.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
     /// Adds the places in the code that experiments on `tracee` set apart, or why there are none.
@@ -122,16 +142,25 @@ impl Report {
 
     /// Runs `drawn` without searching for a run to compare with.
     pub fn without_passing(scenario: &Scenario, registry: &Registry, drawn: &Drawn) -> Report {
-        Report::with_blame(scenario, registry, drawn).0
+        Report::along(Course::first(scenario, registry, drawn, true, None), scenario, registry, drawn)
     }
 
-    fn with_blame(scenario: &Scenario, registry: &Registry, drawn: &Drawn) -> (Report, Option<Blame>) {
-        let course = Course::abridged(scenario, registry, drawn);
+    /// The same, or `None` if the alarm ends the run.
+    pub fn before_alarm(scenario: &Scenario, registry: &Registry, drawn: &Drawn, alarm: Alarm) -> Option<Report> {
+        let whole = Course::first(scenario, registry, drawn, true, Some(alarm));
+        (*whole.end.phase() != Phase::Over(End::Late)).then(|| Report::along(whole, scenario, registry, drawn))
+    }
+
+    fn along(whole: Course, scenario: &Scenario, registry: &Registry, drawn: &Drawn) -> Report {
+        let course = Course::abridge(whole, scenario, registry, drawn);
         let failing = record::along(&course, scenario, registry, drawn);
         let blame = course.end.blame();
         let sentence = sentence(&failing, &drawn.plan, blame);
-        // The next pass needs the memory and the processes of this run's programs.
-        drop(course);
+        // The next pass over functions needs the memory of this run's programs.
+        let course = Some(course).filter(Course::has_logs);
+        // A run that avoids a gap or a limit says nothing about the program, and reaching a limit again is slow.
+        let alone = blame.filter(|blame| *blame != Blame::Program);
+        let alone = alone.map(|_| "the failure is not the program's, so no other run was tried".to_owned());
         let slice = causes::slice(&failing);
         let sites = if failing.verdict.failed() {
             sites::of_evidence(scenario, registry, drawn, &failing, &slice)
@@ -140,7 +169,7 @@ impl Report {
         };
         let oracle = registry.known_oracles().find(|kind| Some(kind.name) == failing.verdict.oracle.as_deref());
         let title = scenario.title.clone();
-        let report = Report {
+        Report {
             title,
             sentence,
             about: oracle.map(|kind| kind.about),
@@ -152,9 +181,9 @@ impl Report {
             curve: None,
             sites,
             passing: None,
-            alone: None,
-        };
-        (report, blame)
+            alone,
+            course: Mutex::new(course),
+        }
     }
 }
 

@@ -1,51 +1,26 @@
-//! Finds which events a fault affected. Its effects on messages are in the log of decisions. For the rest, the run is
-//! repeated event by event while watching the faults' counters.
+//! Finds which events a fault affected. Its effects on messages are in the log of decisions, and the others among the
+//! engine's firings.
 
-use crate::course::Course;
 use crate::model::{Deed, Run};
 use kernel::{FaultKind, What, World};
-use scenario::{Drawn, Registry, Scenario};
+use scenario::Drawn;
+use scenario::engine::{Engine, Firing};
 use std::collections::BTreeMap;
-use std::ops::RangeInclusive;
-
-/// A fault took effect on something other than a message.
-pub struct Touch {
-    /// The numbers of the events of that step; the first one was being handled.
-    events: RangeInclusive<u64>,
-    slot: usize,
-}
 
 /// The effects of a run's faults on anything but messages, in order.
-pub(crate) fn touches(course: &Course, scenario: &Scenario, registry: &Registry, drawn: &Drawn) -> Vec<Touch> {
-    let mut engine = scenario.checked_engine(registry, drawn);
-    let mut found = Vec::new();
-    let mut decided = 0;
-    let mut known: Vec<u64> = Vec::new();
-    while course.continues(&engine) {
-        let first = engine.world().events() + 1;
-        course.step(&mut engine);
-        let world = engine.world();
-        let counts = world.slot_counts();
-        let decisions = world.decisions();
-        known.resize(counts.len(), 0);
-        for (slot, (count, known)) in
-            counts.iter().zip(&mut known).enumerate().filter(|(_, (it, known))| it.fired > **known)
-        {
-            // A late copy is decided on when the message is sent, but counted when the copy arrives.
-            let late = drawn.settings.faults.get(slot).is_some_and(|fault| fault.injects(FaultKind::LateReplay));
-            let of_messages = decisions[decided..].iter().filter(|it| it.message && !late && it.slot as usize == slot);
-            if count.fired > *known + of_messages.count() as u64 && world.events() >= first {
-                found.push(Touch { events: first..=world.events(), slot });
-            }
-            *known = count.fired;
-        }
-        decided = decisions.len();
-    }
-    found
+pub(crate) fn touches(engine: &Engine, drawn: &Drawn) -> Vec<Firing> {
+    let mut firings = engine.firings();
+    firings.retain(|Firing { slot, count, decisions, .. }| {
+        // A late copy is decided on when the message is sent, but counted when the copy arrives.
+        let late = drawn.settings.faults.get(*slot).is_some_and(|fault| fault.injects(FaultKind::LateReplay));
+        let decisions = engine.world().decisions()[decisions.clone()].iter();
+        *count > decisions.filter(|it| it.message && !late && it.slot as usize == *slot).count() as u64
+    });
+    firings
 }
 
 /// Links events, and messages in flight, to the faults that affected them.
-pub fn tie(run: &mut Run, world: &World, touches: &[Touch]) {
+pub fn tie(run: &mut Run, world: &World, touches: &[Firing]) {
     let window = |run: &Run, slot: usize, at: u64| run.windows.iter().rposition(|it| it.slot == slot && it.from <= at);
     let mut by_message: BTreeMap<u64, Vec<usize>> = BTreeMap::new();
     for decision in world.decisions().iter().filter(|decision| decision.message) {
@@ -62,7 +37,7 @@ pub fn tie(run: &mut Run, world: &World, touches: &[Touch]) {
             }
         }
     }
-    for Touch { events, slot } in touches {
+    for Firing { events, slot, .. } in touches {
         let Some(first) = run.index(*events.start()) else { continue };
         let Some(window) = window(run, *slot, run.events[first].at) else { continue };
         let last = run.index(*events.end()).unwrap_or(first);

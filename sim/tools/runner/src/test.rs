@@ -25,13 +25,14 @@ use explain::Tracee;
 use explain::locate::tracee;
 use scenario::file::LoadError;
 use scenario::run::Keep;
-use scenario::token::quoted_for_shell;
+use scenario::token::{Token, quoted_for_shell};
 use scenario::units::counted;
 use scenario::{Exit, Registry, Scenario, Verdict, program, units};
 use search::sweep::findings::{self, Finding};
+use search::sweep::inquiry::Inquiry;
 use search::sweep::tally::Tally;
 use search::sweep::{self, Options, Watcher};
-use search::{Detail, Digest, shrink};
+use search::{Detail, Digest, RunLimit, shrink};
 use std::error::Error;
 use std::io::Write;
 use std::ops::Range;
@@ -140,7 +141,7 @@ impl<'r> Test<'r> {
             return Ok(());
         }
         let options = shrink::Options::new(Some(shrink_time), options.threads());
-        let failure = match findings::first_failures(&scenarios, &tallies).first() {
+        let failure = match findings::first_failures(&scenarios, &tallies, &[]).first() {
             // A shrunk scenario is explained already, in the folder from which it probably comes.
             Some(first) if std::env::var_os(SCENARIO).is_some() => first.verdict.facts.clone(),
             Some(first) => explain(first, registry, &options)?,
@@ -159,16 +160,16 @@ fn explain(
     let name = test_name();
     let folder = folder(&name);
     let kept = folder.join(failure.name());
-    // Another version of the program wrote it.
-    let _ = std::fs::remove_dir_all(&kept);
-    let minimal = failure.minimal(None, registry, options, Duration::ZERO);
-    let tracee = |file: String| minimal.as_ref().ok().and_then(|_| Tracee::of_test(&name, (SCENARIO, file)));
-    std::fs::create_dir_all(&folder).map_err(|error| format!("cannot make {}: {error}", folder.display()))?;
-    let mut lines = failure.write(&folder, &minimal, registry, &tracee)?;
+    let limit = RunLimit::new(Duration::ZERO);
+    let mut inquiry = Inquiry::new(failure, registry, &limit, Some(&folder), false);
+    let tracee = |file: String| Tracee::of_test(&name, (SCENARIO, Some(file).filter(|it| !Token::is_one(it))?));
+    inquiry.tell(true, &tracee)?;
+    inquiry.refine(options, &tracee)?;
+    let mut lines = inquiry.facts();
     if failure.repeats() {
         lines.push(format!("the whole story: {}", kept.join("report.html").display()));
     }
-    let again = match minimal {
+    let again = match inquiry.minimal() {
         Ok(_) => format!("{SCENARIO}={}", quoted_for_shell(&kept.join(findings::MINIMAL).display().to_string())),
         Err(_) => format!("STORMPROOF_SEED={}", failure.verdict.seed),
     };

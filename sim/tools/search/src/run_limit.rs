@@ -4,8 +4,9 @@
 
 use crate::watchdog::{Guard, Watchdog};
 use contract::time::Duration;
+use kernel::UsedWeaknesses;
 use scenario::engine::{Alarm, End, Ended, Engine};
-use scenario::{Finished, Registry, Scenario};
+use scenario::{Registry, Scenario, Verdict};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
 use std::time::Instant;
@@ -20,12 +21,19 @@ pub struct RunLimit {
     watchdog: Watchdog,
     was_exceeded: Arc<AtomicBool>,
     deadline: Option<Instant>,
+    stop: Option<Arc<AtomicBool>>,
 }
 
 impl RunLimit {
     /// Zero allows any time.
     pub fn new(limit: Duration) -> RunLimit {
-        RunLimit { limit, watchdog: Watchdog::start(limit), was_exceeded: Arc::default(), deadline: None }
+        RunLimit { limit, watchdog: Watchdog::start(limit), was_exceeded: Arc::default(), deadline: None, stop: None }
+    }
+
+    /// The same limit, which also gives up every run once `stop` is set.
+    #[must_use]
+    pub fn stopped_by(self, stop: &Arc<AtomicBool>) -> RunLimit {
+        RunLimit { stop: Some(Arc::clone(stop)), ..self }
     }
 
     /// The same limit, which also gives up every run at this time.
@@ -33,9 +41,16 @@ impl RunLimit {
         RunLimit { was_exceeded: Arc::default(), deadline, ..self.clone() }
     }
 
-    /// Whether that time has come.
+    /// Whether that time has come, or the work was stopped.
     pub(crate) fn is_due(&self) -> bool {
-        self.deadline.is_some_and(|deadline| Instant::now() >= deadline)
+        self.stop.as_ref().is_some_and(|stop| stop.load(Relaxed))
+            || self.deadline.is_some_and(|deadline| Instant::now() >= deadline)
+    }
+
+    /// An alarm that goes off then, however long a single run takes.
+    pub(crate) fn due_alarm(&self) -> Alarm {
+        let limit = self.clone();
+        Arc::new(move |_| limit.is_due())
     }
 
     /// Calls `work` with the alarm for a run that starts now. If a handler never returns, the process names `what` and
@@ -44,8 +59,11 @@ impl RunLimit {
         let guard = (!self.limit.is_zero())
             .then(|| self.watchdog.watch(scenario, runs, format!("{what} of {}", scenario.path)));
         let own = guard.as_ref().map(|guard| alarm(self.limit, guard));
-        let Some(deadline) = self.deadline else { return work(own) };
-        work(Some(Arc::new(move |runs| own.as_ref().is_some_and(|alarm| alarm(runs)) || Instant::now() >= deadline)))
+        if self.deadline.is_none() && self.stop.is_none() {
+            return work(own);
+        }
+        let due = self.due_alarm();
+        work(Some(Arc::new(move |runs| own.as_ref().is_some_and(|alarm| alarm(runs)) || due(runs))))
     }
 
     /// Takes a run to its end, or gives it up.
@@ -63,12 +81,18 @@ impl RunLimit {
         self.was_exceeded.load(Relaxed)
     }
 
-    /// Adds to a failing run what it needs from its disk. Each rerun gets the whole limit.
-    pub fn diagnose_disk(&self, scenario: &Scenario, registry: &Registry, run: &mut Finished) {
-        let what = format!("a rerun on a stronger disk of seed {}", run.verdict.seed);
-        scenario.diagnose_disk(registry, &mut run.verdict, run.world.used_weaknesses(), &|engine| {
-            self.run(scenario, &what, engine)
-        });
+    /// Adds to a failure what it needs from its disk: see [`Scenario::diagnose_disk`]. Each rerun gets the whole limit.
+    pub fn diagnose_disk(
+        &self,
+        scenario: &Scenario,
+        registry: &Registry,
+        run: &mut Verdict,
+        used: Option<UsedWeaknesses>,
+    ) {
+        let what = format!("a rerun on a stronger disk of seed {}", run.seed);
+        if !self.is_due() {
+            scenario.diagnose_disk(registry, run, used, &|engine| self.run(scenario, &what, engine));
+        }
     }
 }
 

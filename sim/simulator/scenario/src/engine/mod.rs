@@ -11,6 +11,7 @@
 mod copies;
 mod deadline;
 mod excuses;
+mod firings;
 mod overtime;
 mod patience;
 mod rounds;
@@ -35,6 +36,7 @@ use contract::time::Duration;
 use contract::{NodeId, Observed, ProcessId, Time};
 use copies::CopyOracles;
 use excuses::Suspect;
+use firings::Firings;
 use kernel::{Progress, World};
 use oracles::Panel;
 use patience::Patience;
@@ -44,6 +46,7 @@ use std::sync::Arc;
 use storm::Storm;
 use watch::Watch;
 
+pub use firings::Firing;
 pub use running::Alarm;
 
 /// Virtual time between two passes of the oracles over the new facts.
@@ -66,6 +69,7 @@ pub struct Engine {
     marks: Vec<Observed>,
     /// All facts so far, if they are recorded.
     history: Option<Vec<Observed>>,
+    firings: Option<Box<Firings>>,
     /// Liveness checks still to come, in time order.
     pub checks: VecDeque<Check>,
     /// Forks still to come, in time order.
@@ -206,6 +210,7 @@ impl Engine {
             slice: None,
             marks: Vec::new(),
             history: None,
+            firings: None,
             checks: VecDeque::new(),
             copies: Vec::new(),
             copy_oracles: None,
@@ -296,7 +301,12 @@ impl Engine {
         if self.is_over() {
             return None;
         }
-        let ran = self.run_handlers(|world| world.run_until(limit));
+        let mut firings = self.firings.take();
+        let ran = self.run_handlers(|world| match &mut firings {
+            Some(firings) => firings.run_until(world, limit),
+            None => world.run_until(limit),
+        });
+        self.firings = firings;
         self.check_marks(ran)
     }
 

@@ -21,6 +21,9 @@ impl Engine {
         }
         // The next event may turn out to be a cancelled timer, and the one after it must not overtake a fork or a check.
         let stop = self.next_stop().filter(|stop| *stop <= limit);
+        if let Some(firings) = &mut self.firings {
+            firings.before_step(&mut self.world);
+        }
         (self.around_steps)(Some(self.world.events() + 1));
         let ran = self.run_handlers(|world| world.step_until(stop.unwrap_or(limit)));
         (self.around_steps)(None);

@@ -35,9 +35,7 @@ impl Scenario {
         used: Option<UsedWeaknesses>,
         run: &dyn Fn(Engine) -> Ended,
     ) {
-        verdict.disk = self.disk_needs(registry, verdict, used, run);
-        let lines = verdict.disk.iter().flat_map(DiskNeeds::lines).collect::<Vec<_>>();
-        verdict.facts.extend(lines);
+        verdict.add_disk_needs(self.disk_needs(registry, verdict, used, run));
     }
 
     /// Returns `None` if the failure needs no weakness, or if a rerun was cut short and so proves nothing.
@@ -48,10 +46,8 @@ impl Scenario {
         used: Option<UsedWeaknesses>,
         run: &dyn Fn(Engine) -> Ended,
     ) -> Option<DiskNeeds> {
-        if !failure.failed()
-            || !failure.is_reproducible()
-            || used.as_ref().map_or(!self.cuts_power(), UsedWeaknesses::is_empty)
-        {
+        let has_lost_nothing = used.as_ref().map_or(!failure.has_lost_power(), UsedWeaknesses::is_empty);
+        if !failure.failed() || !failure.is_reproducible() || has_lost_nothing {
             return None;
         }
         let drawn = self.with_checkpoints().draw(failure.seed, Keep::LITTLE.trace, false).ok()?;

@@ -1,33 +1,33 @@
-//! Repeats a run to get the whole log of each node: what its programs printed, its facts, and its starts and exits.
+//! The whole log of each node: what its programs printed, its facts, and its starts and exits.
 
-use crate::draw::setup::Drawn;
-use crate::engine::Ended;
-use crate::file::Scenario;
+use crate::engine::{Ended, Engine};
 use crate::programs::host_files;
-use crate::registry::Registry;
 use contract::{Observed, ProcessId, Time};
 
-impl Scenario {
-    /// Runs drawn settings, and also returns the log of each node.
-    pub fn run_with_logs(&self, registry: &Registry, drawn: &Drawn) -> (Ended, Vec<String>) {
-        let mut engine = self.checked_engine(registry, drawn).recording();
-        engine.explains = false;
-        let processes = || (0..).map(ProcessId).zip(&drawn.plan.processes);
-        for (process, _) in processes() {
-            engine.judge.logs.of(process).transcript = Some(Vec::new());
+impl Engine {
+    /// Makes the run keep what [`Ended::take_logs`] needs. Call it before the first event.
+    pub fn keeping_logs(mut self) -> Engine {
+        for process in (0..).map(ProcessId).take(self.world().plan().processes.len()) {
+            self.judge.logs.of(process).transcript = Some(Vec::new());
         }
-        let mut ended = engine.run();
-        let mut logs = vec![Vec::new(); drawn.plan.nodes.len()];
-        for (process, plan) in processes() {
+        self.recording()
+    }
+}
+
+impl Ended {
+    /// The log of each node, if the run was [keeping them](Engine::keeping_logs).
+    pub fn take_logs(&mut self) -> Vec<String> {
+        let mut logs = vec![Vec::new(); self.world.plan().nodes.len()];
+        for (process, plan) in (0..).map(ProcessId).zip(&self.world.plan().processes) {
             let marks = Vec::from_iter(
-                ended.history.iter().filter(|it| it.process == process && it.mark.kind != host_files::MARK),
+                self.history.iter().filter(|it| it.process == process && it.mark.kind != host_files::MARK),
             );
             let (exits, others): (Vec<&Observed>, Vec<&Observed>) =
                 marks.iter().partition(|it| it.mark.kind == "system.exit");
             let fact = |seen: &&Observed| (seen.at, format!("# {} {}", plan.name, seen.mark));
             let log = &mut logs[plan.node.0 as usize];
             log.extend(others.iter().map(fact));
-            for (nth, writes) in ended.judge.logs.of(process).transcript.take().into_iter().flatten().enumerate() {
+            for (nth, writes) in self.judge.logs.of(process).transcript.take().into_iter().flatten().enumerate() {
                 // A program runs ahead during its disk calls, and a crash undoes what it did in that time.
                 log.extend(lines(writes.iter().filter(|(at, _)| exits.get(nth).is_none_or(|exit| *at <= exit.at))));
             }
@@ -37,7 +37,7 @@ impl Scenario {
             log.sort_by_key(|(at, _)| *at);
             Vec::from_iter(log.iter().map(|(at, line)| format!("{at} {line}\n"))).concat()
         });
-        (ended, texts.collect())
+        texts.collect()
     }
 }
 

@@ -33,6 +33,9 @@ pub const LIVE: &str = "LIVE";
 /// The signature of a run that took too much processor time.
 pub const TOO_LONG: &str = "time limit: the run took longer than it may";
 
+/// The signature of a run that differed when it was repeated.
+pub const DIFFERS: &str = "two runs of one seed differ";
+
 /// The result of one run. Its JSON keys are part of the command line's stable interface, and each field passes
 /// through results files and queues.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -183,7 +186,7 @@ impl Verdict {
         let blame = if self.host_files.is_some() { Blame::Simulator } else { Blame::Program };
         Verdict {
             exit: Exit::NotDeterministic,
-            signature: Some("two runs of one seed differ".to_owned()),
+            signature: Some(DIFFERS.to_owned()),
             oracle: None,
             invariant: None,
             facts: difference,
@@ -198,6 +201,17 @@ impl Verdict {
     /// Whether the run was ended because it took too much real time. Such a result is not reproducible.
     pub fn is_late(&self) -> bool {
         self.signature.as_deref() == Some(TOO_LONG)
+    }
+
+    /// Whether a power loss took effect.
+    pub fn has_lost_power(&self) -> bool {
+        self.faults.iter().any(|(kind, count)| *kind == FaultKind::PowerLoss && count.fired > 0)
+    }
+
+    /// Records what the failure needs from its disk, also among the facts.
+    pub fn add_disk_needs(&mut self, needs: Option<DiskNeeds>) {
+        self.facts.extend(needs.iter().flat_map(DiskNeeds::lines));
+        self.disk = needs;
     }
 
     /// Whether no fault took effect, and no operator acted.

@@ -29,7 +29,6 @@ pub use trail::SHOWN;
 pub use transcript::{Divergence, Transcript};
 
 use crate::changes::shortened;
-use crate::course::Course;
 use crate::debug_text;
 use crate::report::Report;
 use case::Case;
@@ -94,7 +93,7 @@ impl Story {
         if !report.failing.verdict.failed() {
             return story;
         }
-        let mut course = Course::abridged(scenario, registry, drawn);
+        let mut course = report.take_course(scenario, registry, drawn);
         story.blame = course.end.blame();
         story.unsimulated = course.end.unsimulated().to_vec();
         story.copied_at = course.check().map(|check| check.at);

@@ -53,13 +53,44 @@ pub(super) fn watch(
     run: &Run,
     first: u64,
 ) -> Vec<Watched> {
+    let subject = Subject::of(run);
+    let has_actors = run.events.iter().any(|event| is_handler(event) && !is_hosted(&drawn.plan, event));
+    let mut all = if course.has_notes() && !has_actors {
+        from_notes(course.end.world(), run, &subject)
+    } else {
+        from_repetition(course, scenario, registry, drawn, run, first, &subject)
+    };
+    conversations::annotate(&mut all, run, &subject);
+    put_rare_changes_first(&mut all);
+    watched::drop_routine_preemptions(&mut all);
+    all
+}
+
+/// Programs show no state, so the notes of their first pass have everything.
+fn from_notes(world: &World, run: &Run, subject: &Subject) -> Vec<Watched> {
+    let mut all = Vec::new();
+    for (event, happening) in run.events.iter().zip(world.happenings()) {
+        all.push(Watched { is_program: is_hosted(world.plan(), event), ..Watched::default() });
+        watched::add_notes(&mut all, run, world.plan(), subject, happening.notes.to_vec());
+    }
+    all
+}
+
+fn from_repetition(
+    course: &Course,
+    scenario: &Scenario,
+    registry: &Registry,
+    drawn: &Drawn,
+    run: &Run,
+    first: u64,
+    subject: &Subject,
+) -> Vec<Watched> {
     let mut drawn = crate::nearest::quiet(drawn);
     drawn.settings.narrate = true;
     let mut engine = scenario.checked_engine(registry, &drawn);
     engine.world_mut().keep_notes(run.left_out + 1..run.left_out + 1 + run.events.len() as u64);
     let mut pasts = vec![Past::default(); run.processes.len()];
     let (mut all, mut noted) = (Vec::new(), 0);
-    let subject = Subject::of(run);
     for event in &run.events {
         let is_program = is_hosted(&drawn.plan, event);
         let actor = event.process.filter(|_| is_handler(event) && event.number >= first && !is_program);
@@ -72,7 +103,7 @@ pub(super) fn watch(
         all.push(Watched { is_program, ..watched.unwrap_or_default() });
         if engine.world().events() >= event.number {
             let notes = engine.world_mut().take_notes(event.number);
-            watched::add_notes(&mut all[..=noted], run, &drawn.plan, &subject, notes);
+            watched::add_notes(&mut all[..=noted], run, &drawn.plan, subject, notes);
             noted += 1;
         }
     }
@@ -83,11 +114,8 @@ pub(super) fn watch(
             // If a handler panics there, the record ends with it.
             _ = scenario::panics::caught(|| world.step_until(Time(event.at)));
         }
-        watched::add_notes(&mut all[..=index], run, &drawn.plan, &subject, world.take_notes(event.number));
+        watched::add_notes(&mut all[..=index], run, &drawn.plan, subject, world.take_notes(event.number));
     }
-    conversations::annotate(&mut all, run, &subject);
-    put_rare_changes_first(&mut all);
-    watched::drop_routine_preemptions(&mut all);
     all
 }
 

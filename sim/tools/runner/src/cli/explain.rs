@@ -1,6 +1,6 @@
 //! `stormproof explain`: explains one run, as an HTML page, a Perfetto trace or text.
 
-use super::{ChosenRun, Error, Outcome, Session, write_file};
+use super::{ChosenRun, Error, Outcome, Session, run, write_file};
 use crate::console::Tone;
 use crate::show;
 use clap::Args;
@@ -9,9 +9,10 @@ use explain::story::Transcript;
 use explain::{Report, Story, Tracee, page, perfetto, story, summary};
 use scenario::run::Keep;
 use scenario::{DiskNeeds, Drawn, Exit, Scenario};
-use search::checkout;
+use search::{RunLimit, checkout};
 use serde_json::json;
 use std::path::{Path, PathBuf};
+use std::time::Duration;
 use textio::input;
 
 /// The page's default file.
@@ -96,7 +97,10 @@ pub fn explain(session: &mut Session<'_, '_>, args: &ExplainArgs) -> Outcome {
             Err(why) => session.console.note(format!("warning: the run was not repeated at {name}: {why}")),
         }
     }
-    let disk = report.diagnose_disk(&scenario, session.registry);
+    // The story ranks its steps by the oracle's facts, so the disk's lines join them only now.
+    let (path, limit) = (&args.run.file_or_token, RunLimit::new(Duration::ZERO));
+    let disk = run::known_disk_needs(session, path, &scenario, &report.failing.verdict, &limit);
+    report.failing.verdict.add_disk_needs(disk);
     let default = (args.perfetto.is_none() && !args.text && !args.json).then(|| PathBuf::from(PAGE));
     if let Some(path) = args.out.as_ref().or(default.as_ref()) {
         write(session, path, &page::html_with_story(&report, &story))?;
@@ -109,7 +113,7 @@ pub fn explain(session: &mut Session<'_, '_>, args: &ExplainArgs) -> Outcome {
     if args.text {
         session.console.say(story.whole_text(&report).trim_end());
     } else if args.json {
-        session.console.say(json(&report, &story, disk));
+        session.console.say(json(&report, &story));
     } else {
         say(session, &report, &story);
         // A shrunk file names its run already, and is shorter than a token.
@@ -120,22 +124,27 @@ pub fn explain(session: &mut Session<'_, '_>, args: &ExplainArgs) -> Outcome {
     Ok(report.failing.verdict.exit)
 }
 
-/// The report, with the experiments that the outputs show.
+/// The report, with the experiments that the outputs show. Prints the verdict before those.
 fn report(
     session: &mut Session<'_, '_>,
     args: &ExplainArgs,
     scenario: &Scenario,
     drawn: &Drawn,
 ) -> Result<Report, Error> {
+    let report = Report::without_passing(scenario, session.registry, drawn);
+    if !args.text && !args.json {
+        session.console.say_as(show::tone(report.failing.verdict.exit), &report.sentence);
+        session.console.say_all(report.failing.verdict.facts.iter().map(|fact| format!("  {fact}")));
+    }
     let tick = |nth: u64| {
         if session.console.live && nth.is_multiple_of(8) {
             session.console.note(format!("looking for the nearest passing run: {nth} tried"));
         }
     };
-    let mut report = Report::new(scenario, session.registry, drawn, tick);
+    let mut report = report.with_passing(scenario, session.registry, drawn, None, tick);
     let guesses = args.guess || locate::is_requested();
-    // That search takes hundreds of runs, each of which would start an application anew.
-    if guesses || (args.text || args.json) && !scenario.has_shell_commands() {
+    // That search takes hundreds of runs, each of which would start its executables anew.
+    if guesses || (args.text || args.json) && !scenario.has_executables() {
         report = report.with_deciding_event(scenario, session.registry, drawn);
     }
     if !guesses {
@@ -161,11 +170,9 @@ fn write(session: &mut Session<'_, '_>, path: &Path, text: &str) -> Result<(), E
     Ok(())
 }
 
-fn json(report: &Report, story: &Story, disk: Option<DiskNeeds>) -> serde_json::Value {
+fn json(report: &Report, story: &Story) -> serde_json::Value {
     let Report { failing, spots, curve, faults, passing, .. } = report;
-    let mut result = report.failing.verdict.clone();
-    result.disk = disk;
-    let mut object = result.record();
+    let mut object = failing.verdict.record();
     // Only a resumed sweep needs the details behind `tested`.
     if let Some(object) = object.as_object_mut() {
         object.remove("promises");
@@ -183,11 +190,8 @@ fn json(report: &Report, story: &Story, disk: Option<DiskNeeds>) -> serde_json::
 }
 
 fn say(session: &mut Session<'_, '_>, report: &Report, story: &Story) {
-    let verdict = &report.failing.verdict;
-    session.console.say_as(show::tone(verdict.exit), &report.sentence);
-    for fact in &verdict.facts {
-        session.console.say(format!("  {fact}"));
-    }
+    let disk = report.failing.verdict.disk.iter().flat_map(DiskNeeds::lines);
+    session.console.say_all(disk.map(|line| format!("  {line}")));
     session.console.say_all(story.screen(report));
     if report.curve.is_some() {
         session.console.say_all(story::look(report));

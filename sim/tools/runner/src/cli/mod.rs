@@ -329,13 +329,16 @@ fn listen_for_interrupt() -> Result<Interrupt, Error> {
     Interrupt::listen().map_err(|error| Error::Infrastructure(format!("cannot listen for Ctrl-C: {error}")))
 }
 
-/// The folder of a failure stands for its smallest scenario, or else for its token. Any other text stays as it is.
+/// The folder of a failure stands for its smallest scenario, or else for its token. A file with a token stands for that.
+/// Any other text stays as it is.
 fn stored_run(what: &str) -> String {
     let minimal = Path::new(what).join(search::sweep::findings::MINIMAL);
     if minimal.is_file() {
         return minimal.to_string_lossy().into_owned();
     }
-    input::read(Path::new(what).join("token")).map_or_else(|_| what.to_owned(), |token| token.trim().to_owned())
+    let files = [Path::new(what).join(search::sweep::findings::TOKEN), what.into()];
+    let text = files.iter().find(|file| file.is_file()).and_then(|file| input::read(file).ok());
+    text.as_deref().map(str::trim).filter(|text| Token::is_one(text)).unwrap_or(what).to_owned()
 }
 
 /// Prints the progress of a long command at intervals.

@@ -1,4 +1,4 @@
-//! Shows the progress of a sweep, as a bar or as occasional lines, and writes its results, one JSON line per run.
+//! Shows the progress of a sweep, as a bar or as occasional lines.
 
 use super::Pace;
 use super::bar::{Bar, clock};
@@ -6,23 +6,20 @@ use crate::console::Console;
 use scenario::units::counted;
 use scenario::{Scenario, Verdict};
 use search::sweep::Watcher;
-use std::fs::File;
-use std::io::{self, BufWriter, Write};
+use std::io;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 /// With this many cells, the bar and its text fit into 60 columns.
 const CELLS: usize = 12;
 
-/// Shows progress and writes results.
+/// Shows progress.
 pub struct Progress<'a, 'c> {
     console: &'a mut Console<'c>,
     pace: Pace,
     bar: Option<Bar>,
     /// The bar reads it between runs too.
     status: Arc<Mutex<Status>>,
-    /// Receives each run as a JSON line.
-    pub results: Option<BufWriter<File>>,
     /// Whether each failed run is printed as a JSON line.
     pub json: bool,
     /// The first failure, so that a long sweep can go on while somebody looks at it.
@@ -88,7 +85,7 @@ impl<'a, 'c> Progress<'a, 'c> {
     /// Starts the clock. Prints only occasional lines by default.
     pub fn new(console: &'a mut Console<'c>) -> Self {
         let (pace, status) = (Pace::start(), Arc::default());
-        Progress { console, pace, bar: None, status, results: None, json: false, first: String::new() }
+        Progress { console, pace, bar: None, status, json: false, first: String::new() }
     }
 
     /// Replaces the lines by a bar, on a terminal. `limit` is the time after which the sweep ends at the latest.
@@ -98,11 +95,10 @@ impl<'a, 'c> Progress<'a, 'c> {
         self.bar = Bar::show(self.console, Box::new(move |elapsed| lock(&status).line(elapsed)));
     }
 
-    /// Clears the bar and flushes the results; returns how long the sweep took.
-    pub fn end(mut self) -> io::Result<Duration> {
+    /// Clears the bar; returns how long the sweep took.
+    pub fn end(mut self) -> Duration {
         self.bar = None;
-        self.results.as_mut().map_or(Ok(()), Write::flush)?;
-        Ok(self.pace.started.elapsed())
+        self.pace.started.elapsed()
     }
 
     fn print<T>(&mut self, print: impl FnOnce(&mut Console<'_>) -> T) -> T {
@@ -119,15 +115,10 @@ impl Watcher for Progress<'_, '_> {
         if self.first.is_empty() && verdict.failed() && !scenario.is_negative() {
             self.first = format!(", first seed {} of {}", verdict.seed, scenario.path);
         }
-        if let Some(results) = &mut self.results {
-            writeln!(results, "{}", verdict.record())?;
-        }
         if self.json && verdict.failed() { self.print(|it| writeln!(it.out, "{}", verdict.object())) } else { Ok(()) }
     }
 
     fn tick(&mut self, runs: u64, planned: Option<u64>, failed: u64) {
-        // If the next run gets stuck, the program exits without another call. An error shows again at the end.
-        let _ = self.results.as_mut().map(Write::flush);
         let elapsed = self.pace.started.elapsed();
         let status = Status { runs, planned, timed_until: elapsed, ..*lock(&self.status) };
         *lock(&self.status) = status;

@@ -79,7 +79,10 @@ pub fn replay(session: &mut Session<'_, '_>, args: &ReplayArgs) -> Outcome {
     let keep = if recording.is_some() && !args.trace { recording::KEEP } else { Keep::of(args.trace) };
     // The plan of a shrunk file would only repeat that file.
     let is_quiet = args.json || (scenario.saved_seed() == Some(seed) && !args.trace);
-    let finished = run::one(session, scenario, seed, is_quiet, keep, args.strace.as_deref(), &args.limit.start())?;
+    let limit = args.limit.start();
+    let mut finished = run::one(session, scenario, seed, is_quiet, keep, args.strace.as_deref(), &limit)?;
+    let disk = run::known_disk_needs(session, what, scenario, &finished.verdict, &limit);
+    finished.verdict.add_disk_needs(disk);
     let verdict = &finished.verdict;
     let divergence = recording.as_ref().and_then(|recording| recording.divergence(scenario, &finished.world));
     warn_of_changed_files(session, &earlier, &finished);

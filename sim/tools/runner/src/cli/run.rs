@@ -9,8 +9,9 @@ use scenario::engine::{Engine, Phase};
 use scenario::run::Keep;
 use scenario::stored_run::StoredRun;
 use scenario::units::counted;
-use scenario::{Exit, Finished, Scenario, Verdict};
+use scenario::{DiskNeeds, Exit, Finished, Scenario, Verdict};
 use search::RunLimit;
+use search::sweep::Diagnosis;
 use search::sweep::options::time_or_zero;
 use std::path::PathBuf;
 use std::time::Duration;
@@ -71,7 +72,9 @@ pub fn run(session: &mut Session<'_, '_>, args: RunArgs) -> Outcome {
     let scenario = session.load(&args.what.file)?;
     let seed = args.what.seed.or(scenario.seed).unwrap_or(0);
     let limit = args.limit.start();
-    let finished = one(session, &scenario, seed, args.json, Keep::of(args.trace), args.strace.as_deref(), &limit)?;
+    // The diagnosis of the disk resumes its programs from this run.
+    let warm = if scenario.cuts_power() { scenario.with_checkpoints() } else { scenario.clone() };
+    let finished = one(session, &warm, seed, args.json, Keep::of(args.trace), args.strace.as_deref(), &limit)?;
     let mut verdict = finished.verdict.clone();
     // The further runs of a seed that has exceeded the limit would take as long.
     let checks_determinism = args.check_determinism && verdict.is_reproducible();
@@ -83,7 +86,15 @@ pub fn run(session: &mut Session<'_, '_>, args: RunArgs) -> Outcome {
             verdict = verdict.not_deterministic(difference);
         }
     }
-    report(session, &finished, &verdict, args.json, args.trace);
+    if !args.json {
+        report(session, &finished, &verdict, false, args.trace);
+    }
+    limit.diagnose_disk(&warm, session.registry, &mut verdict, finished.world.used_weaknesses());
+    if args.json {
+        report(session, &finished, &verdict, true, false);
+    } else {
+        session.console.say_all(verdict.disk.iter().flat_map(DiskNeeds::lines));
+    }
     report_correction(session, &StoredRun::of_file(&scenario), &verdict, args.json);
     if checks_determinism && !args.json && verdict.exit != Exit::NotDeterministic {
         session.console.say("deterministic: a second run and copied worlds went the same way, event by event");
@@ -127,13 +138,27 @@ pub fn one(
     if !is_quiet {
         show::plan(session.console, scenario, &drawn, &engine.judge.panel.names());
     }
-    let mut finished = limit.watch(scenario, 2, &format!("seed {seed}"), |alarm| {
+    Ok(limit.watch(scenario, 2, &format!("seed {seed}"), |alarm| {
         engine.alarm = alarm;
         run_out(session, &mut engine, is_quiet);
         scenario.finish(seed, engine.run())
-    });
-    limit.diagnose_disk(scenario, session.registry, &mut finished);
-    Ok(finished)
+    }))
+}
+
+/// What a stored failure needs from its disk: as the sweep has kept it at `path`, or else if runs are cheap, by new ones.
+pub fn known_disk_needs(
+    session: &Session<'_, '_>,
+    path: &str,
+    scenario: &Scenario,
+    verdict: &Verdict,
+    limit: &RunLimit,
+) -> Option<DiskNeeds> {
+    if let Some(kept) = Diagnosis::kept(path.as_ref(), verdict) {
+        return kept.needs;
+    }
+    let mut verdict = Some(verdict).filter(|_| !scenario.has_executables())?.clone();
+    limit.diagnose_disk(scenario, session.registry, &mut verdict, None);
+    verdict.disk
 }
 
 fn check_traceable(nodes: &[String], node: &str) -> Result<(), Error> {

@@ -20,7 +20,7 @@ pub struct ShrinkArgs {
     /// Writes the shrunk scenario to this file instead of standard output.
     #[arg(long, value_name = "FILE", help_heading = "Output")]
     out: Option<PathBuf>,
-    /// Stops the search after this long, as Ctrl-C does; the file then says that it may not be the smallest.
+    /// Stops after this long and one run of the result, as Ctrl-C does; the file then says that it may not be the smallest.
     #[arg(long, default_value = "60s", value_parser = units::duration)]
     #[arg(help_heading = "Search")]
     time: Duration,
@@ -58,9 +58,8 @@ pub fn shrink(session: &mut Session<'_, '_>, args: &ShrinkArgs) -> Outcome {
             tell(console, progress, started.elapsed());
         }
     };
-    let limit = args.limit.start();
-    let result =
-        shrink::shrink_within(&limit, &interrupt.asked, &scenario, session.registry, seed, &options, &mut tell);
+    let limit = args.limit.start().stopped_by(&interrupt.asked);
+    let result = shrink::shrink_within(&limit, &scenario, session.registry, seed, &options, &mut tell);
     let shrunk = result.map_err(|refusal| {
         session.console.note(format!("error: {}", refusal.why));
         Error::Reported(refusal.exit)

@@ -3,7 +3,7 @@
 mod summary;
 
 use super::progress::Progress;
-use super::{Error, Outcome, Session, check_folder, destinations, listen_for_interrupt, record, trial, write_file};
+use super::{Error, Outcome, Session, check_folder, listen_for_interrupt, record, trial, write_file};
 use crate::console::Console;
 use clap::Args;
 use contract::time::Duration;
@@ -12,7 +12,8 @@ use scenario::exit::Exit;
 use scenario::units::counted;
 use scenario::{Rehearsal, Scenario, program};
 use search::sweep::findings::{self, FINDINGS_MAX, Finding};
-use search::sweep::interrupt::Interrupt;
+use search::sweep::inquiry::Inquiry;
+use search::sweep::journal::Journal;
 use search::sweep::options::{Options, time_or_zero};
 use search::sweep::queue::Posting;
 use search::sweep::tally::Tally;
@@ -32,7 +33,7 @@ pub struct SweepArgs {
     options: Options,
     /// Writes to this folder: index.html, results.jsonl with one JSON object per run, and failures/, with a folder per
     /// signature that holds its smallest scenario, report, token and facts, and the logs and disks of its nodes.
-    /// Replaces the results of an earlier sweep there, and no other files.
+    /// Retries the failures of earlier sweeps there first, and keeps each until it is fixed. Replaces their other results.
     #[arg(long, value_name = "DIR", help_heading = "Output")]
     out: Option<PathBuf>,
     /// Resumes the sweep whose results are in --out, or starts it if there is none. --time starts from zero again.
@@ -41,7 +42,8 @@ pub struct SweepArgs {
     /// Writes a recording of the first failure to this file (*.recording), for `replay` with a later build.
     #[arg(long, value_name = "FILE", help_heading = "Output")]
     record: Option<PathBuf>,
-    /// How long to shrink the first failure of each signature, for --out and --save-regressions; 0 to skip shrinking.
+    /// How long to shrink the first failure of each signature and to diagnose its disk, for --out and
+    /// --save-regressions; 0 to skip shrinking.
     #[arg(long, value_name = "TIME", default_value = "30s", value_parser = time_or_zero)]
     #[arg(help_heading = "Output")]
     shrink_time: Duration,
@@ -83,52 +85,61 @@ pub fn sweep(session: &mut Session<'_, '_>, args: &SweepArgs) -> Outcome {
     if let Some(runs_max) = trial::runs_max() {
         return trial::sweep(session, &scenarios, &options, runs_max);
     }
-    let header = journal::header(&scenarios, &options, args.out.is_some() || options.queue.is_some());
+    let open = |folder: &PathBuf| Journal::open(folder, &scenarios, &mut options, args.resume);
+    let mut journal = args.out.as_ref().map(open).transpose().map_err(Error::usage)?;
+    say_next_seeds(session, &scenarios, &options);
     if let Some(url) = &options.queue {
-        options.posting = Some(Posting { queue: session.queue(url)?, header: header.clone() });
+        let header = journal.as_ref().map_or_else(|| journal::header(&scenarios, &options), |it| it.header().clone());
+        options.posting = Some(Posting { queue: session.queue(url)?, header });
     }
     let mut progress = Progress::new(session.console);
-    let mut past = None;
-    match &args.out {
-        Some(folder) if args.resume => {
-            let (earlier, results) = journal::resume(folder, &header).map_err(Error::usage)?;
-            past = earlier;
-            progress.results = Some(results);
-        }
-        Some(folder) => progress.results = Some(journal::begin(folder, &header).map_err(Error::usage)?),
-        None => {}
-    }
     progress.json = args.json;
     progress.show_bar(options.time);
-    let tallies =
-        sweep::sweep(&scenarios, session.registry, &options, past, &mut progress).map_err(|error| match error {
-            sweep::Stopped::Outdated(why) => Error::Usage(why),
-            _ => Error::infrastructure(error),
-        })?;
-    let wall = progress.end().map_err(|error| Error::infrastructure(format!("cannot write results: {error}")))?;
-    let mut exit = tallies.iter().fold(Exit::Passed, |exit, tally| exit.or_graver(tally.outcome().0));
-    let swept = Swept { findings: findings::first_failures(&scenarios, &tallies), tallies: &tallies, wall, exit };
-    // A sweep may have taken hours, so a file that cannot be written must not cost the report or the CI files.
-    let saved = save(session, args, &swept, &interrupt);
-    report(session, args, &swept);
-    if interrupt.asked.load(Relaxed) {
-        say_how_to_resume(session, args);
-    }
-    let junit = args.junit.as_ref().map_or(Ok(()), |path| write_file(path, reports::junit(&tallies).as_bytes()));
-    for result in [saved, junit, report_to_github(session, args, &tallies)] {
-        if let Err(error) = result {
-            exit = exit.or_graver(session.report(error));
-        }
-    }
-    Ok(exit)
+    let swept = sweep::sweep(&scenarios, session.registry, &options, journal.as_mut(), &mut progress);
+    let wall = progress.end();
+    let tallies = swept.map_err(|error| match error {
+        sweep::Stopped::Outdated(why) => Error::Usage(why),
+        _ => Error::infrastructure(error),
+    })?;
+    let exit = tallies.iter().fold(Exit::Passed, |exit, tally| exit.or_graver(tally.outcome().0));
+    let findings = findings::first_failures(&scenarios, &tallies, journal.as_ref().map_or(&[], Journal::stored));
+    Ok(conclude(session, args, &findings, Swept { tallies, wall, exit, journal: journal.as_ref(), options: &options }))
 }
 
 /// The results of a sweep.
 struct Swept<'a> {
-    tallies: &'a [Tally],
-    findings: Vec<Finding<'a>>,
+    tallies: Vec<Tally>,
     wall: Duration,
     exit: Exit,
+    journal: Option<&'a Journal>,
+    options: &'a Options,
+}
+
+impl Swept<'_> {
+    fn is_interrupted(&self) -> bool {
+        self.options.interrupted.load(Relaxed)
+    }
+}
+
+/// Reports the verdict, and then does the work that takes further runs.
+fn conclude(session: &mut Session<'_, '_>, args: &SweepArgs, findings: &[Finding<'_>], mut swept: Swept<'_>) -> Exit {
+    if !args.json {
+        let detail = if args.verbose { Detail::Full } else { Detail::Brief };
+        summary::Summary { console: session.console, detail, searches_on: args.options.all }
+            .print(&swept.tallies, swept.wall);
+    }
+    // A sweep may have taken hours, so a file that cannot be written must not cost the others.
+    let junit = args.junit.as_ref().map_or(Ok(()), |path| write_file(path, reports::junit(&swept.tallies).as_bytes()));
+    let github = report_to_github(session, args, &swept.tallies);
+    let saved = save(session, args, findings, &mut swept);
+    if args.json {
+        session.console.say(reports::json(&swept.tallies, swept.wall, swept.exit));
+    }
+    if swept.is_interrupted() {
+        say_how_to_resume(session, args);
+    }
+    let errors = [saved, junit, github].into_iter().filter_map(Result::err);
+    errors.fold(swept.exit, |exit, error| exit.or_graver(session.report(error)))
 }
 
 /// Loads the scenarios, and checks that all results can be written without destroying one of them.
@@ -144,7 +155,7 @@ fn prepare(session: &mut Session<'_, '_>, args: &SweepArgs) -> Result<Vec<Scenar
         night::read(&out.join(night::NIGHTS)).map_err(Error::infrastructure)?;
     }
     let scenarios = session.load_all(&args.paths)?;
-    let mut inputs = scenarios.iter().flat_map(destinations::sources);
+    let mut inputs = scenarios.iter().flat_map(|it| [vec![PathBuf::from(&it.path)], it.input_files()].concat());
     if let Some(input) = args.out.as_ref().and_then(move |out| inputs.find(|input| folder::would_remove(out, input))) {
         let remedy = "copy it elsewhere, or name another folder with --out";
         return Err(Error::usage(format!("the sweep would delete its input {}: {remedy}", input.display())));
@@ -191,62 +202,105 @@ fn say_portions(session: &mut Session<'_, '_>, portions: &[changed::Portion]) {
     }
 }
 
-/// Writes the recording, the failures, `reach.txt` and the summary, as far as the flags ask for them.
+fn say_next_seeds(session: &mut Session<'_, '_>, scenarios: &[Scenario], options: &Options) {
+    let mut next = scenarios.iter().filter_map(|scenario| Some((&scenario.path, options.next_seed(scenario)?)));
+    if let Some((path, seed)) = next.next() {
+        let others = if next.next().is_some() { ", and likewise for the others" } else { "" };
+        session
+            .console
+            .note(format!("earlier sweeps in this folder ran {path} up to seed {seed}: going on from there{others}"));
+    }
+}
+
+/// Writes the failures, the recording, `reach.txt` and the summary, as far as the flags ask for them.
 fn save(
     session: &mut Session<'_, '_>,
     args: &SweepArgs,
-    swept: &Swept<'_>,
-    interrupt: &Interrupt,
+    findings: &[Finding<'_>],
+    swept: &mut Swept<'_>,
 ) -> Result<(), Error> {
-    let &Swept { tallies, ref findings, wall, exit } = swept;
+    let inquired = inquire(session, args, findings, swept);
     if let (Some(file), Some(first)) = (&args.record, findings.iter().find(|finding| finding.repeats()))
-        && let Err(error) = record::failure(session, file, first.scenario, first.verdict)
+        && let Err(error) = record::failure(session, file, first.scenario, &first.verdict)
     {
         session.report(error);
         return Err(Error::infrastructure(format!("the first failure was not recorded in {}", file.display())));
     }
-    if findings.len() > FINDINGS_MAX && (args.out.is_some() || args.save_regressions.is_some()) {
-        let all = findings.len();
-        session.console.note(format!("{all} signatures: only the first {FINDINGS_MAX} are shrunk and kept"));
-    }
-    for finding in findings.iter().take(FINDINGS_MAX).take_while(|_| !interrupt.asked.load(Relaxed)) {
-        save_finding(session, args, finding)?;
-    }
+    inquired?;
     if args.options.learn {
-        learn(session.console, tallies)?;
+        learn(session.console, &swept.tallies)?;
     }
     // The summary marks the sweep as finished, so it comes last.
-    if !interrupt.asked.load(Relaxed)
-        && let Some(folder) = &args.out
-    {
+    if let Some((folder, journal)) = args.out.as_ref().zip(swept.journal).filter(|_| !swept.is_interrupted()) {
+        for fixed in journal.remove_fixed(findings).map_err(Error::infrastructure)? {
+            session.console.note(format!("removed {}: that failure is gone", fixed.display()));
+        }
+        let Swept { tallies, wall, exit, .. } = swept;
         let kept = findings.iter().filter_map(|finding| finding.kept(folder)).collect();
-        night::write_summary(folder, reports::json(tallies, wall, exit), tallies, kept)
+        night::write_summary(folder, reports::json(tallies, *wall, *exit), tallies, kept)
+            .and_then(|()| journal.remove_previous())
             .map_err(Error::infrastructure)?;
         session.console.note(format!("wrote {}", folder.join(journal::INDEX).display()));
     }
     Ok(())
 }
 
-/// Shrinks and explains a failure for `--out` and `--save-regressions`.
-fn save_finding(session: &mut Session<'_, '_>, args: &SweepArgs, finding: &Finding<'_>) -> Result<(), Error> {
-    let failures = args.out.as_ref().map(|out| out.join(journal::FAILURES));
-    let regressions = args.save_regressions.as_deref().filter(|_| !finding.scenario.is_negative());
-    if failures.is_none() && regressions.is_none() {
-        return Ok(());
+/// Writes the story of every failure, and only then shrinks them and diagnoses their disks.
+fn inquire(
+    session: &mut Session<'_, '_>,
+    args: &SweepArgs,
+    findings: &[Finding<'_>],
+    swept: &mut Swept<'_>,
+) -> Result<(), Error> {
+    if findings.len() > FINDINGS_MAX && (args.out.is_some() || args.save_regressions.is_some()) {
+        let all = findings.len();
+        session.console.note(format!("{all} signatures: only the first {FINDINGS_MAX} are shrunk and explained"));
     }
-    session.console.note(format!("shrinking {} (seed {})", finding.name(), finding.verdict.seed));
-    let options = shrink::Options::new(Some(args.shrink_time), args.options.threads());
-    let minimal = finding.minimal(failures.as_deref(), session.registry, &options, args.options.run_limit);
-    if let Some(folder) = &failures {
-        if finding.scenario.has_shell_commands() {
-            session.console.note("explaining it, which takes about ten more runs");
+    let failures = args.out.as_ref().map(|out| out.join(journal::FAILURES));
+    let limit = RunLimit::new(args.options.run_limit).stopped_by(&swept.options.interrupted);
+    let is_resumed = swept.journal.is_some_and(Journal::is_resumed);
+    let mut inquiries = Vec::new();
+    for finding in findings.iter().take(FINDINGS_MAX) {
+        let mut inquiry = Inquiry::new(finding, session.registry, &limit, failures.as_deref(), is_resumed);
+        let is_told = inquiry.tell(inquiries.is_empty(), &tracee).map_err(Error::infrastructure)?;
+        if let Some(folder) = inquiry.folder().filter(|_| is_told) {
+            session
+                .console
+                .note(format!("wrote the story to {}, beside the logs", folder.join(findings::FACTS).display()));
         }
-        let tracee = |subject| Tracee::of_this(vec![subject]);
-        finding.write(folder, &minimal, session.registry, &tracee).map_err(Error::infrastructure)?;
-        session.console.note(format!("kept in {}", folder.join(finding.name()).display()));
+        inquiries.push(inquiry);
+    }
+    for mut inquiry in inquiries {
+        if !swept.is_interrupted() {
+            refine(session, args, &mut inquiry)?;
+        }
+        if let Some(needs) = inquiry.late_needs() {
+            session.console.note(format!("{}\n  {}", inquiry.finding.signature, needs.lines().join("\n  ")));
+            inquiry.finding.count_disk_needs(&mut swept.tallies, needs);
+        }
+    }
+    Ok(())
+}
+
+fn tracee(file_or_token: String) -> Option<Tracee> {
+    Tracee::of_this(vec![file_or_token])
+}
+
+/// Diagnoses a failure's disk, and shrinks it for `--out` and `--save-regressions`.
+fn refine(session: &mut Session<'_, '_>, args: &SweepArgs, inquiry: &mut Inquiry<'_>) -> Result<(), Error> {
+    let finding = inquiry.finding;
+    let regressions = args.save_regressions.as_deref().filter(|_| !finding.scenario.is_negative());
+    let time = if inquiry.folder().is_some() || regressions.is_some() { args.shrink_time } else { Duration::ZERO };
+    let options = shrink::Options::new(Some(time), args.options.threads());
+    if inquiry.will_shrink(&options) {
+        session.console.note(format!("shrinking {} (seed {})", finding.name(), finding.verdict.seed));
+    }
+    inquiry.refine(&options, &tracee).map_err(Error::infrastructure)?;
+    if let Some(folder) = inquiry.folder() {
+        session.console.note(format!("kept in {}", folder.display()));
     }
     if let Some(folder) = regressions {
-        session.console.note(match &minimal {
+        session.console.note(match inquiry.minimal() {
             Ok(text) => match finding.save(folder, text, session.registry).map_err(Error::infrastructure)? {
                 Some(path) => format!("saved {}", path.display()),
                 None => format!("{} already has a regression with this signature", folder.display()),
@@ -279,16 +333,6 @@ fn say_how_to_resume(session: &mut Session<'_, '_>, args: &SweepArgs) {
     let command = program::command(&session.secrets.command(&session.arguments));
     let resume = if args.resume { "" } else { " --resume" };
     session.console.note(format!("interrupted; resume with: {command}{resume}"));
-}
-
-fn report(session: &mut Session<'_, '_>, args: &SweepArgs, swept: &Swept<'_>) {
-    let &Swept { tallies, wall, exit, .. } = swept;
-    if args.json {
-        session.console.say(reports::json(tallies, wall, exit));
-        return;
-    }
-    let detail = if args.verbose { Detail::Full } else { Detail::Brief };
-    summary::Summary { console: session.console, detail, searches_on: args.options.all }.print(tallies, wall);
 }
 
 fn report_to_github(session: &mut Session<'_, '_>, args: &SweepArgs, tallies: &[Tally]) -> Result<(), Error> {

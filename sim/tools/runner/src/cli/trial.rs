@@ -27,7 +27,7 @@ pub fn sweep(session: &mut Session<'_, '_>, scenarios: &[Scenario], options: &Op
     watcher.progress.json = true;
     let mut tallies =
         sweep::sweep(scenarios, session.registry, options, None, &mut watcher).map_err(Error::infrastructure)?;
-    let wall = watcher.progress.end().map_err(Error::infrastructure)?;
+    let wall = watcher.progress.end();
     let mut exit = Exit::Passed;
     for tally in &mut tallies {
         tally.cut_short = false;

@@ -37,16 +37,26 @@ fn each_signature_has_a_folder_with_all_that_is_known() {
     let names: Vec<_> = files.iter().map(|file| file.file_name().unwrap().to_str().unwrap()).collect();
     assert_eq!(
         names,
-        ["burst-0", "facts.txt", "minimal.toml", "nodes.txt", "report.html", "teller-0", "teller-1", "token"]
+        [
+            "burst-0",
+            "facts.txt",
+            "failure.json",
+            "minimal.toml",
+            "nodes.txt",
+            "report.html",
+            "teller-0",
+            "teller-1",
+            "token"
+        ]
     );
-    let (facts, page, token) = (read(&files[1]), read(&files[4]), read(&files[7]));
+    let (facts, page, token) = (read(&files[1]), read(&files[5]), read(&files[8]));
     assert!(
         facts.starts_with("promise/K1") && facts.contains(&format!("stormproof replay {}", token.trim())),
         "{facts}"
     );
     assert!(page.starts_with("<!doctype html>") || page.starts_with("<!DOCTYPE html>"), "{}", &page[..40]);
     assert_eq!(command(&registry(), &["replay", token.trim()]).exit, Exit::Violated);
-    assert_eq!(command(&registry(), &["replay", files[2].to_str().unwrap()]).exit, Exit::Violated);
+    assert_eq!(command(&registry(), &["replay", files[3].to_str().unwrap()]).exit, Exit::Violated);
     assert!(!std::path::Path::new(&saved).exists(), "what a negative scenario looks for is no regression");
 }
 

@@ -21,6 +21,7 @@ mod extremes;
 mod findings;
 mod fixture;
 mod history;
+mod kept;
 mod like;
 mod listing;
 mod liveness;

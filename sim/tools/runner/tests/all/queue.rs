@@ -192,7 +192,7 @@ fn worker<'a>(queue: &'a Fake, registry: &'a Registry, over: &'a AtomicBool) -> 
 /// Runs the sweep over the queue with one worker. Returns what it found, and how the worker ended.
 fn over(queue: &Arc<Fake>, scenarios: &[Scenario], registry: &Registry) -> (Found, Result<(), Trouble>) {
     let mut options = Options { queue: Some("in memory".to_owned()), ..options() };
-    options.posting = Some(Posting { queue: queue.clone(), header: journal::header(scenarios, &options, true) });
+    options.posting = Some(Posting { queue: queue.clone(), header: journal::header(scenarios, &options) });
     let over = AtomicBool::new(false);
     std::thread::scope(|scope| {
         let worker = worker(queue, registry, &over);
@@ -253,7 +253,7 @@ fn another_build_and_another_text_are_refused_and_run_nothing() {
     let passing = folder.write("passing.toml", PASSING);
     let registry = registry();
     let scenarios = load(&[&passing], &registry);
-    let header = journal::header(&scenarios, &options(), true);
+    let header = journal::header(&scenarios, &options());
     let refused = |header: Value| {
         let (queue, never) = (Fake::new(0), AtomicBool::new(false));
         queue.open("a", &header.to_string()).unwrap();

@@ -70,23 +70,23 @@ pub struct Repetition {
 }
 
 impl Repetition {
-    /// `None` if the failure does not repeat.
-    pub fn of(start: &Scenario, registry: &Registry, verdict: &Verdict) -> Option<Repetition> {
+    /// `None` if the failure does not repeat before the alarm.
+    pub fn of(start: &Scenario, registry: &Registry, verdict: &Verdict, alarm: &Alarm) -> Option<Repetition> {
         let drawn = drawn(start)?;
         let mut patience = within(PATIENCE, start).filter(|_| verdict.exit == Exit::NotConverged);
         let observed = loop {
-            let observed = observe(start, registry, &drawn, patience, None);
+            let observed = observe(start, registry, &drawn, patience, Some(alarm.clone()));
             if observed.finished.verdict.signature == verdict.signature {
                 break observed;
             }
-            patience = within(2 * patience?, start);
+            patience = within(2 * patience.filter(|_| !observed.is_late)?, start);
         };
         let mut events = verdict.events;
         if observed.failing.copied_at.is_some() {
             // A copy runs only after the run itself has passed, which may take far more events.
             let mut alone = start.clone();
             alone.swarm.liveness = false;
-            events += observe(&alone, registry, &drawn, None, None).finished.verdict.events;
+            events += observe(&alone, registry, &drawn, None, Some(alarm.clone())).finished.verdict.events;
         }
         Some(Repetition { drawn, observed, patience, events })
     }
@@ -174,12 +174,10 @@ impl<'a> Failure<'a> {
 
     /// Whether a failing candidate also fails that way if it gets all of `limits.liveness`.
     ///
-    /// The file must reproduce the failure, so this run is made even if the time is up.
+    /// Once the time is up, every candidate passes for confirmed, and the run of the finished file decides.
     pub fn confirms(&self, candidate: &Scenario) -> bool {
-        self.patience.is_none()
-            || self
-                .verdict_of(candidate, &self.checks.until(None))
-                .is_some_and(|it| it.signature == self.verdict.signature)
+        let is_same = |verdict: Verdict| verdict.signature == self.verdict.signature;
+        self.patience.is_none() || self.verdict_of(candidate, self.checks).map_or_else(|| self.checks.is_due(), is_same)
     }
 
     /// Whether a stall still fails with [`STALL_FACTOR`] times as long to converge; `None` if that run is given up.

@@ -49,21 +49,21 @@ pub use others::OtherFailure;
 pub use size::Size;
 
 use crate::run_limit::RunLimit;
-use contract::plan::PlanError;
 use contract::time::Duration;
 use explain::determinism::differing_detail;
 use failure::{Failure, Repetition};
+use scenario::engine::{Alarm, End};
+use scenario::file::write::Comments;
 use scenario::run::Keep;
-use scenario::{Blame, DiskNeeds, Drawn, Exit, Finished, Registry, Scenario};
+use scenario::{Blame, DiskNeeds, Drawn, Exit, Finished, Registry, Scenario, Verdict};
 use schedule::Schedule;
 use search::Search;
-use std::sync::atomic::AtomicBool;
 use trial::Trials;
 
 /// Options of a search.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Options {
-    /// Ends the search after this time; `None` for no limit.
+    /// The time for all of the work, `None` for no limit. Only the first run and that of the result may exceed it.
     pub time: Option<Duration>,
     /// Worker threads. The result does not depend on them.
     pub jobs: usize,
@@ -119,6 +119,8 @@ pub struct Shrunk {
     pub steps: StepCounts,
     /// What the shrunk run needs from its disk.
     pub disk: Option<DiskNeeds>,
+    /// The fingerprint of the shrunk run.
+    pub fingerprint: Option<u64>,
     /// The failures with other signatures that the search has met.
     pub others: Vec<OtherFailure>,
 }
@@ -163,76 +165,55 @@ pub fn shrink(
     options: &Options,
     on_progress: &mut dyn FnMut(Progress),
 ) -> Result<Shrunk, Refusal> {
-    shrink_within(&RunLimit::new(Duration::ZERO), &false.into(), scenario, registry, seed, options, on_progress)
+    shrink_within(&RunLimit::new(Duration::ZERO), scenario, registry, seed, options, on_progress)
 }
 
-/// Like [`shrink`], but gives up each run that exceeds `limit`, and ends with the smallest scenario so far when `stop` is set.
+/// Like [`shrink`], but gives up each run that exceeds `limit`, and ends with the smallest scenario so far when that is stopped.
 pub fn shrink_within(
     limit: &RunLimit,
-    stop: &AtomicBool,
     scenario: &Scenario,
     registry: &Registry,
     seed: u64,
     options: &Options,
     on_progress: &mut dyn FnMut(Progress),
 ) -> Result<Shrunk, Refusal> {
-    let scenario = &*scenario.sized(seed);
-    let usage = |why: String| Refusal { exit: Exit::Usage, why };
-    let drawn = scenario.draw(seed, Keep::LITTLE.trace, Keep::LITTLE.narrate);
-    let drawn = drawn.map_err(|error| usage(error.to_string()))?;
+    let scenario = &scenario.sized(seed).with_checkpoints();
+    let drawn = draw(scenario, seed)?;
     let (first, run_time) = Schedule::time(|| first_run(limit, scenario, registry, &drawn));
-    let first = first?;
-    let Some(signature) = first.verdict.signature.clone().filter(|_| first.verdict.failed()) else {
-        return Err(usage(format!("seed {seed} of {} passes: there is nothing to shrink", scenario.path)));
-    };
-    let size = Size::of(scenario, &drawn, &first.world, &first.verdict);
-    // The first run and the very last one use no checkpoints, so they still show that the failure repeats.
+    let Finished { verdict, world, .. } = first?;
+    let original = Original { size: Size::of(scenario, &drawn, &world, &verdict), verdict, run_time };
+    drop(world);
+    let options = Options { time: options.time.map(|time| time.saturating_sub(run_time)), ..*options };
+    Job { limit, scenario, registry, original: &original, last_alarm: None }.run(&options, on_progress)
+}
+
+/// Like [`shrink_within`], for a run that has just been made. If `limit` is stopped, it ends at once, without a result.
+pub(crate) fn shrink_known(
+    limit: &RunLimit,
+    scenario: &Scenario,
+    registry: &Registry,
+    original: &Original,
+    options: &Options,
+) -> Result<Shrunk, Refusal> {
     let scenario = &scenario.with_checkpoints();
-    let mut start = explicit(scenario, &drawn);
-    // A smaller run need not reach all facts that the original file demands.
-    start.expect.reached.clear();
-    start.expect.signature = Some(signature.clone());
-    start.expect.origin.get_or_insert_with(|| scenario.path.clone());
-    let repetition = Repetition::of(&start, registry, &first.verdict).ok_or_else(|| Refusal {
-        exit: Exit::NotDeterministic,
-        why: format!(
-            "seed {seed} of {path} fails with `{signature}`, but not when it is run again: check it with \
-             `stormproof run {path} --seed {seed} --check-determinism`",
-            path = scenario.path
-        ),
-    })?;
-    let schedule = Schedule::start(limit, options.time, scenario, run_time, first.verdict.exit == Exit::NotConverged);
-    let (failure, failing) = Failure::new(scenario, &start, registry, &schedule, &first.verdict, repetition);
-    let is_stall = failure.is_stall();
-    // The idle tail of a stall costs a reader nothing.
-    let before = Size { events: if is_stall { failing.events } else { size.events }, ..size };
-    let steps_before = failing.steps.len() as u64;
-    let mut search = Search::new(
-        Trials::new(failure, &failing, options, &schedule.search, stop),
-        start,
-        failing,
-        options.effort,
-        on_progress,
-    );
-    let minimal = search.run() && !search.trials.has_given_up && !schedule.search.was_exceeded();
-    let steps = StepCounts { before: steps_before, after: search.failing.steps.len() as u64 };
-    let taken = search.failing.steps;
-    let found = Shrunk {
-        scenario: search.current,
-        text: String::new(),
-        signature,
-        oracle: first.verdict.oracle.clone(),
-        seed,
-        before,
-        after: Size { events: search.failing.events, ..before },
-        runs: search.trials.runs,
-        minimal,
-        stall: is_stall.then(|| comment::stall(scenario, search.is_stuck)),
-        steps,
-        disk: None,
-        others: search.trials.others.into_list(),
-    };
-    finish(&schedule.checks, scenario, registry, found, &taken, search.trials.failure.patience)
+    Job { limit, scenario, registry, original, last_alarm: Some(limit.due_alarm()) }.run(options, &mut |_| {})
+}
+
+/// The run that is to be shrunk.
+pub(crate) struct Original {
+    pub verdict: Verdict,
+    pub size: Size,
+    /// How long it took on this machine.
+    pub run_time: Duration,
+}
+
+fn draw(scenario: &Scenario, seed: u64) -> Result<Drawn, Refusal> {
+    let drawn = scenario.draw(seed, Keep::LITTLE.trace, Keep::LITTLE.narrate);
+    drawn.map_err(|error| Refusal { exit: Exit::Usage, why: error.to_string() })
+}
+
+fn interrupted() -> Refusal {
+    Refusal { exit: Exit::Vacuous, why: "interrupted before there was a result".to_owned() }
 }
 
 /// Makes the run that is to be shrunk. Refuses a failure that its seed does not decide.
@@ -241,6 +222,8 @@ fn first_run(limit: &RunLimit, scenario: &Scenario, registry: &Registry, drawn: 
     let first = scenario.finish(drawn.seed, limit.run(scenario, &what, scenario.checked_engine(registry, drawn)));
     if first.verdict.is_reproducible() {
         return Ok(first);
+    } else if limit.is_due() {
+        return Err(interrupted());
     }
     let mut lines =
         vec![format!("{what} of {} cannot be shrunk, because its failure is not reproducible", scenario.path)];
@@ -248,43 +231,148 @@ fn first_run(limit: &RunLimit, scenario: &Scenario, registry: &Registry, drawn: 
     Err(Refusal { exit: first.verdict.exit, why: lines.join("\n  ") })
 }
 
-/// Fills in `expect.reached`, `after` and `text`. Then runs the text, to make sure that it reproduces the failure.
-fn finish(
-    limit: &RunLimit,
-    origin: &Scenario,
-    registry: &Registry,
-    mut shrunk: Shrunk,
-    taken: &[kernel::Step],
-    patience: Option<Duration>,
-) -> Result<Shrunk, Refusal> {
-    let lost = |why: String| {
-        let why = format!("the shrunk file does not reproduce the failure: {why}");
-        Refusal { exit: Exit::NotDeterministic, why }
-    };
-    let unbuilt = |error: PlanError| lost(error.to_string());
-    let seed = shrunk.scenario.seed.unwrap_or(shrunk.seed);
-    shrunk.scenario.expect.reached = reached::choose(limit, origin, &shrunk.scenario, registry, seed, patience);
-    // The comments say when each crash came, so they need the events.
-    let drawn = shrunk.scenario.draw(seed, Keep::ALL.trace, false).map_err(unbuilt)?;
-    let mut last = shrunk.scenario.run_with_details(registry, &drawn);
-    let size = Size::of(&shrunk.scenario, &drawn, &last.world, &last.verdict);
-    shrunk.after = Size { events: if shrunk.stall.is_some() { shrunk.after.events } else { size.events }, ..size };
-    limit.diagnose_disk(&shrunk.scenario, registry, &mut last);
-    shrunk.disk.clone_from(&last.verdict.disk);
-    shrunk.text = comment::text(&shrunk, &last, taken);
-    let read = Scenario::parse(&origin.path, &shrunk.text, registry);
-    shrunk.scenario = read.map_err(|errors| lost(errors.render(false)))?;
-    let drawn = shrunk.scenario.draw(seed, Keep::LITTLE.trace, false).map_err(unbuilt)?;
-    let Finished { verdict: again, mut world, .. } = shrunk.scenario.run_with_details(registry, &drawn);
-    if again.signature.as_ref() != Some(&shrunk.signature) || again.fingerprint != last.verdict.fingerprint {
-        return Err(lost(format!("it ends with {:?}", again.signature)));
+/// One call of the shrinker.
+struct Job<'a> {
+    limit: &'a RunLimit,
+    /// It has checkpoints.
+    scenario: &'a Scenario,
+    registry: &'a Registry,
+    original: &'a Original,
+    /// Ends the run of the result, which no time limit does.
+    last_alarm: Option<Alarm>,
+}
+
+impl Job<'_> {
+    fn run(&self, options: &Options, on_progress: &mut dyn FnMut(Progress)) -> Result<Shrunk, Refusal> {
+        let &Job { scenario, registry, original: Original { verdict, size, .. }, .. } = self;
+        let schedule = Schedule::start(self.limit, options.time, scenario, self.original);
+        let unshrunk = self.unshrunk()?;
+        let start = unshrunk.scenario.clone();
+        let Some(repetition) = Repetition::of(&start, registry, verdict, &schedule.search.due_alarm()) else {
+            if schedule.search.is_due() {
+                return self.finish(&schedule.checks, unshrunk, &[], None);
+            }
+            let Shrunk { seed, signature, .. } = unshrunk;
+            let why = format!(
+                "seed {seed} of {path} fails with `{signature}`, but not when it is run again: check it with \
+                 `stormproof run {path} --seed {seed} --check-determinism`",
+                path = scenario.path
+            );
+            return Err(Refusal { exit: Exit::NotDeterministic, why });
+        };
+        let (failure, failing) = Failure::new(scenario, &start, registry, &schedule, verdict, repetition);
+        let is_stall = failure.is_stall();
+        // The idle tail of a stall costs a reader nothing.
+        let before = Size { events: if is_stall { failing.events } else { size.events }, ..*size };
+        let steps_before = failing.steps.len() as u64;
+        let trials = Trials::new(failure, &failing, options, &schedule.search);
+        let mut search = Search::new(trials, start, failing, options.effort, on_progress);
+        let minimal = search.run() && !search.trials.has_given_up && !schedule.search.was_exceeded();
+        let patience = search.trials.failure.patience;
+        let may_be_unconfirmed = patience.is_some() && schedule.checks.is_due();
+        let found = Shrunk {
+            scenario: search.current,
+            before,
+            after: Size { events: search.failing.events, ..before },
+            runs: search.trials.runs,
+            minimal: minimal && !may_be_unconfirmed,
+            stall: is_stall.then(|| comment::stall(scenario, search.is_stuck)),
+            steps: StepCounts { before: steps_before, after: search.failing.steps.len() as u64 },
+            others: search.trials.others.into_list(),
+            ..unshrunk.clone()
+        };
+        match self.finish(&schedule.checks, found, &search.failing.steps, patience) {
+            Err(_) if may_be_unconfirmed => self.finish(&schedule.checks, unshrunk, &[], None),
+            finished => finished,
+        }
     }
-    let details = last.world.take_details();
-    let details_again = world.take_details();
-    if details.digest != details_again.digest {
-        let mut lines = vec!["two runs of the shrunk file differ".to_owned()];
-        lines.extend(differing_detail("the second", world.plan(), &details, &details_again).unwrap_or_default());
-        return Err(Refusal { exit: Exit::NotDeterministic, why: lines.join("\n") });
+
+    /// The result of a search that had no time: the original run with its draws written out.
+    fn unshrunk(&self) -> Result<Shrunk, Refusal> {
+        let &Job { scenario, original: Original { verdict, size, .. }, .. } = self;
+        let Some(signature) = verdict.signature.clone().filter(|_| verdict.failed()) else {
+            let why = format!("seed {} of {} passes: there is nothing to shrink", verdict.seed, scenario.path);
+            return Err(Refusal { exit: Exit::Usage, why });
+        };
+        let mut start = explicit(scenario, &draw(scenario, verdict.seed)?);
+        // A smaller run need not reach all facts that the original file demands.
+        start.expect.reached.clear();
+        start.expect.signature = Some(signature.clone());
+        start.expect.origin.get_or_insert_with(|| scenario.path.clone());
+        let is_stall = verdict.exit == Exit::NotConverged && verdict.oracle.is_some();
+        Ok(Shrunk {
+            scenario: start,
+            text: String::new(),
+            signature,
+            oracle: verdict.oracle.clone(),
+            seed: verdict.seed,
+            before: *size,
+            after: *size,
+            runs: 0,
+            minimal: false,
+            stall: is_stall.then(|| comment::stall(scenario, None)),
+            steps: StepCounts { before: 0, after: 0 },
+            disk: None,
+            fingerprint: None,
+            others: Vec::new(),
+        })
     }
-    Ok(shrunk)
+
+    /// Fills in `expect.reached`, `after`, `disk` and `text`. Runs the file, to make sure that it reproduces the failure.
+    /// That is the only run of executables that it makes after `limit` is due.
+    fn finish(
+        &self,
+        limit: &RunLimit,
+        mut shrunk: Shrunk,
+        taken: &[kernel::Step],
+        patience: Option<Duration>,
+    ) -> Result<Shrunk, Refusal> {
+        let &Job { scenario: origin, registry, .. } = self;
+        let lost = |why: String| {
+            let why = format!("the shrunk file does not reproduce the failure: {why}");
+            Refusal { exit: Exit::NotDeterministic, why }
+        };
+        let read =
+            |text: &str| Scenario::parse(&origin.path, text, registry).map_err(|errors| lost(errors.render(false)));
+        let seed = shrunk.scenario.seed.unwrap_or(shrunk.seed);
+        let run = |scenario: &Scenario, alarm: Option<Alarm>| -> Result<_, Refusal> {
+            // The comments say when each crash came, so they need the events.
+            let drawn = scenario.draw(seed, Keep::ALL.trace, false).map_err(|error| lost(error.to_string()))?;
+            let mut engine = scenario.checked_engine(registry, &drawn);
+            engine.alarm = alarm;
+            engine.world_mut().keep_details();
+            let ended = engine.run();
+            Ok((ended.end != End::Late).then(|| (scenario.finish(seed, ended), drawn)))
+        };
+        shrunk.scenario.expect.reached = reached::choose(limit, origin, &shrunk.scenario, registry, seed, patience);
+        // The file has no checkpoints yet, so its run starts every program.
+        let file = read(&shrunk.scenario.shrunk_text(&Comments::default(), &[]))?.with_checkpoints();
+        let (mut last, drawn) = run(&file, self.last_alarm.clone())?.ok_or_else(interrupted)?;
+        if last.verdict.signature.as_ref() != Some(&shrunk.signature) {
+            return Err(lost(format!("it ends with {:?}", last.verdict.signature)));
+        }
+        let size = Size::of(&file, &drawn, &last.world, &last.verdict);
+        shrunk.after = Size { events: if shrunk.stall.is_some() { shrunk.after.events } else { size.events }, ..size };
+        limit.diagnose_disk(&file, registry, &mut last.verdict, last.world.used_weaknesses());
+        (shrunk.disk, shrunk.fingerprint) = (last.verdict.disk.clone(), last.verdict.fingerprint);
+        shrunk.text = comment::text(&shrunk, &last, taken);
+        if let Some((again, _)) = run(&shrunk.scenario, Some(limit.due_alarm()))? {
+            if again.verdict.fingerprint != shrunk.fingerprint {
+                return Err(lost(format!("another run of it ends with {:?}", again.verdict.signature)));
+            }
+            compare_details(last, again)?;
+        }
+        shrunk.scenario = read(&shrunk.text)?;
+        Ok(shrunk)
+    }
+}
+
+fn compare_details(mut first: Finished, mut second: Finished) -> Result<(), Refusal> {
+    let (details, details_again) = (first.world.take_details(), second.world.take_details());
+    if details.digest == details_again.digest {
+        return Ok(());
+    }
+    let mut lines = vec!["two runs of the shrunk file differ".to_owned()];
+    lines.extend(differing_detail("the second", second.world.plan(), &details, &details_again).unwrap_or_default());
+    Err(Refusal { exit: Exit::NotDeterministic, why: lines.join("\n") })
 }

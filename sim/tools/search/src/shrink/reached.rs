@@ -59,7 +59,13 @@ pub fn choose(
 /// The kinds of facts that the run reaches before it goes wrong, in the order of their first appearance.
 fn lead_up(runs: &Runs<'_>, shrunk: &Scenario, seed: u64) -> Vec<Name> {
     let Some(engine) = runs.engine(shrunk, seed) else { return Vec::new() };
-    let ended = engine.recording().run();
+    let mut engine = engine.recording();
+    // Without this run the file demands nothing, so it gives way to the time limit only if it is costly.
+    engine.alarm = shrunk.has_executables().then(|| runs.limit.due_alarm());
+    let ended = engine.run();
+    if ended.end == End::Late {
+        return Vec::new();
+    }
     // A run goes on for a while after a violation, but its judge counts no more facts.
     let counts = ended.judge.coverage();
     let judged = usize::try_from(counts.values().sum::<u64>()).unwrap_or(usize::MAX);

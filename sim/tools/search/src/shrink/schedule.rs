@@ -2,14 +2,17 @@
 
 #![allow(clippy::disallowed_types, clippy::disallowed_methods, reason = "a search ends when its time is up")]
 
+use super::Original;
 use super::failure::STALL_FACTOR;
 use crate::run_limit::RunLimit;
 use contract::time::Duration;
-use scenario::Scenario;
+use scenario::{Exit, Scenario};
 use std::time::Instant;
 
 /// The runs that choose `expect.reached` and label the disk's weaknesses cost about this many original runs.
 const RUNS_AFTER_SEARCH: u32 = 8;
+/// An application demands no facts. It needs this many runs for its file, and as many again for its disk.
+const RUNS_OF_APPLICATION: u32 = 2;
 /// They get at most this part of the time.
 const RESERVE_PARTS: u32 = 3;
 
@@ -26,17 +29,12 @@ impl Schedule {
         (first_run(), began.elapsed())
     }
 
-    /// Starts the time. `run` is that of the first run.
-    pub fn start(
-        limit: &RunLimit,
-        time: Option<Duration>,
-        scenario: &Scenario,
-        run: Duration,
-        is_stall: bool,
-    ) -> Schedule {
-        // An application demands no facts, and its search needs every second.
-        let runs = if scenario.has_shell_commands() { 0 } else { RUNS_AFTER_SEARCH };
-        let needed = run.saturating_mul(runs + if is_stall { STALL_FACTOR } else { 0 });
+    /// Starts the time that is left.
+    pub fn start(limit: &RunLimit, time: Option<Duration>, scenario: &Scenario, original: &Original) -> Schedule {
+        let Original { verdict, run_time, .. } = original;
+        let of_application = RUNS_OF_APPLICATION * (1 + u32::from(verdict.has_lost_power()));
+        let runs = if scenario.has_shell_commands() { of_application } else { RUNS_AFTER_SEARCH };
+        let needed = run_time.saturating_mul(runs + if verdict.exit == Exit::NotConverged { STALL_FACTOR } else { 0 });
         let until = |time: Option<Duration>| limit.until(time.and_then(|time| Instant::now().checked_add(time)));
         Schedule { search: until(time.map(|time| time - needed.min(time / RESERVE_PARTS))), checks: until(time) }
     }

@@ -10,7 +10,6 @@ use kernel::{Decision, NextEffect, Step};
 use scenario::{Scenario, parallel};
 use std::collections::BTreeSet;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, Ordering};
 use xxhash_rust::xxh3::xxh3_64;
 
 /// A candidate counts as stuck after the time of this many runs, which leaves room for its controls.
@@ -26,7 +25,6 @@ pub struct Trials<'a> {
     limit: &'a RunLimit,
     /// Whether a candidate has exceeded that limit. It might have failed, so the result need not be minimal.
     pub has_given_up: bool,
-    stop: &'a AtomicBool,
     /// The length of the original run. No candidate may be longer.
     events_max: u64,
     /// The steps of the original run. No candidate may take more.
@@ -98,14 +96,8 @@ enum Attempt {
 }
 
 impl<'a> Trials<'a> {
-    /// Tries candidates for `failure`, until the time is up or `stop` is set.
-    pub fn new(
-        failure: Failure<'a>,
-        original: &Failing,
-        options: &Options,
-        limit: &'a RunLimit,
-        stop: &'a AtomicBool,
-    ) -> Self {
+    /// Tries candidates for `failure`, until `limit` is due.
+    pub fn new(failure: Failure<'a>, original: &Failing, options: &Options, limit: &'a RunLimit) -> Self {
         Trials {
             events_max: original.events,
             steps_max: original.steps.len(),
@@ -114,7 +106,6 @@ impl<'a> Trials<'a> {
             others: Others::default(),
             limit,
             has_given_up: false,
-            stop,
             jobs: options.jobs.max(1),
             passed: BTreeSet::new(),
             runs: 0,
@@ -197,7 +188,7 @@ impl<'a> Trials<'a> {
     }
 
     fn attempt(&self, index: usize, hash: Option<u64>, candidate: Scenario, events_max: u64) -> Attempt {
-        if self.is_stopped || self.limit.is_due() || self.stop.load(Ordering::Relaxed) {
+        if self.is_stopped || self.limit.is_due() {
             return Attempt::Stopped;
         }
         if hash.is_some_and(|hash| self.passed.contains(&hash)) || !self.failure.envelope.allows(&candidate) {

@@ -1,6 +1,6 @@
 //! Words the results of one scenario, so that the terminal and the reports for CI say the same.
 
-use super::tally::{DISK_SAMPLE, Tally};
+use super::tally::Tally;
 use scenario::units::counted;
 use scenario::{Blame, Exit, Tested};
 
@@ -128,8 +128,8 @@ impl<'t> Digest<'t> {
     /// How many runs failed with this signature, the facts of the first, and whose fault it is.
     pub fn failure_lines(self, signature: &str) -> Vec<String> {
         let group = &self.0.groups[signature];
-        let needs = self.0.disk_needs.get(signature).filter(|_| group.count > 1).into_iter().flatten();
-        let sample = group.count.min(DISK_SAMPLE);
+        let sample = self.0.disk_sample(group);
+        let needs = self.0.disk_needs.get(signature).filter(|_| sample > 1).into_iter().flatten();
         let needs = needs.map(|(label, runs)| format!("needed by {runs} of the first {sample} runs: {label}"));
         group.lines().chain(needs).chain(group.first.blame.map(Blame::line)).collect()
     }

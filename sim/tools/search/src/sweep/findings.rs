@@ -1,32 +1,29 @@
-//! Saves the failures of a sweep: for each signature a folder with its smallest scenario, page, token, facts and nodes, and a
-//! regression scenario if requested.
+//! The failures of a sweep, one for each signature. [`super::inquiry`] fills their folders.
 
 #![allow(clippy::disallowed_methods, reason = "the folders belong to whoever starts the sweep")]
 
-use crate::run_limit::RunLimit;
-use crate::shrink::{self, Options};
-use crate::sweep::tally::Tally;
-use contract::plan::PlanError;
-use contract::time::Duration;
-use explain::{Report, Story, Tracee, locate, page, story};
-use scenario::run::Keep;
+use super::folder::{Draft, Minimal};
+use super::record::{Diagnosis, FORMAT, Record};
+use super::stored::{State, Stored};
+use super::tally::Tally;
 use scenario::token::Token;
-use scenario::units::counted;
-use scenario::{Blame, Drawn, Registry, Scenario, Verdict};
+use scenario::{Blame, DiskNeeds, Registry, Scenario, Verdict};
 use std::collections::BTreeSet;
 use std::fs::OpenOptions;
 use std::io::{self, Write};
 use std::path::{Path, PathBuf};
 
-pub use locate::is_requested as guesses;
+pub use explain::locate::is_requested as guesses;
 
 /// The most signatures of a sweep that are shrunk and explained: each may take the whole `--shrink-time`.
 pub const FINDINGS_MAX: usize = 20;
 
 /// The name of the smallest scenario in a finding's folder.
 pub const MINIMAL: &str = "minimal.toml";
-pub(super) const TOKEN: &str = "token";
-pub(super) const FACTS: &str = "facts.txt";
+/// The name of the file with its token.
+pub const TOKEN: &str = "token";
+/// The name of the file with its story.
+pub const FACTS: &str = "facts.txt";
 pub(super) const REPORT: &str = "report.html";
 
 /// The first failure of one signature.
@@ -34,35 +31,71 @@ pub struct Finding<'a> {
     /// Its scenario.
     pub scenario: &'a Scenario,
     /// The verdict of its run.
-    pub verdict: &'a Verdict,
-    pub(crate) signature: &'a str,
+    pub verdict: Verdict,
+    /// Its signature.
+    pub signature: String,
+    /// The index of its tally.
+    index: usize,
+    /// Whether its scenario is the shrunk file that an earlier sweep has stored for it.
+    pub(super) is_shrunk: bool,
+    /// Whether its disk needs no diagnosis, or has had one.
+    pub(super) is_diagnosed: bool,
+    /// Whether the shrunk file in its folder, if there is one, is known not to show it any more.
+    pub(super) outdates_minimal: bool,
 }
 
 /// The first failure of each signature, in the order of the scenarios and of the seeds. Planted defects come last, so
-/// that they hide no real one.
-pub fn first_failures<'a>(scenarios: &'a [Scenario], tallies: &'a [Tally]) -> Vec<Finding<'a>> {
+/// that they hide no real one. A stored failure that is still there stands for its signature.
+pub fn first_failures<'a>(scenarios: &'a [Scenario], tallies: &[Tally], stored: &'a [Stored]) -> Vec<Finding<'a>> {
     let mut order: Vec<usize> = (0..scenarios.len().min(tallies.len())).collect();
     order.sort_by_key(|at| scenarios[*at].is_negative());
     let all = order.into_iter().flat_map(|at| tallies[at].failures().into_iter().map(move |(name, _)| (at, name)));
     let mut seen = BTreeSet::new();
-    let finding = |(at, signature): (usize, &'a str)| Finding {
-        scenario: &scenarios[at],
-        verdict: &tallies[at].groups[signature].first,
-        signature,
+    let finding = |(index, signature): (usize, &str)| {
+        let failures = stored.iter().filter_map(Stored::failure);
+        let alike = failures.filter(|it| it.verdict.signature.as_deref() == Some(signature));
+        let finding = match alike.min_by_key(|failure| !failure.is_shrunk) {
+            Some(failure) => {
+                Finding { is_shrunk: failure.is_shrunk, ..Finding::new(index, &failure.file, &failure.verdict) }
+            }
+            None => {
+                let finding = Finding::new(index, &scenarios[index], &tallies[index].groups[signature].first);
+                Finding { is_diagnosed: !scenarios[index].has_executables() || tallies[index].is_negative(), ..finding }
+            }
+        };
+        let is_retried = |it: &Stored| it.folder.ends_with(finding.name()) && !matches!(it.state, State::Unsettled(_));
+        Finding { outdates_minimal: !finding.is_shrunk && stored.iter().any(is_retried), ..finding }
     };
     all.filter(|(_, signature)| seen.insert(*signature)).map(finding).collect()
 }
 
-impl Finding<'_> {
-    /// The scenario of the run, with the changes of its strategy and its forks.
-    fn planned(&self, registry: &Registry) -> Result<Scenario, PlanError> {
-        let Verdict { seed, strategy, aim, forks, .. } = self.verdict;
-        self.scenario.explored_again(registry, *seed, *strategy, aim.as_deref(), forks)
+impl<'a> Finding<'a> {
+    pub(super) fn new(index: usize, scenario: &'a Scenario, verdict: &Verdict) -> Finding<'a> {
+        let signature = verdict.signature.clone().unwrap_or_else(|| verdict.exit.word().to_owned());
+        Finding {
+            scenario,
+            verdict: verdict.clone(),
+            signature,
+            index,
+            is_shrunk: false,
+            is_diagnosed: false,
+            outdates_minimal: false,
+        }
+    }
+
+    /// The scenario of the run, with the changes of its strategy and its forks, or why it cannot be repeated.
+    pub(super) fn planned(&self, registry: &Registry) -> Result<Scenario, String> {
+        if !self.repeats() {
+            return Err("the failure is not reproducible".to_owned());
+        }
+        let Verdict { seed, strategy, aim, forks, .. } = &self.verdict;
+        let planned = self.scenario.explored_again(registry, *seed, *strategy, aim.as_deref(), forks);
+        Ok(planned.map_err(|error| error.to_string())?.sized(*seed).into_owned())
     }
 
     /// A short name for the signature, with its digest: signatures with the same short name get separate folders.
     pub fn name(&self) -> String {
-        format!("{}-{:08x}", self.slug(), Token::digest(self.signature))
+        format!("{}-{:08x}", self.slug(), Token::digest(&self.signature))
     }
 
     fn slug(&self) -> String {
@@ -77,125 +110,52 @@ impl Finding<'_> {
         self.verdict.is_reproducible()
     }
 
-    /// The text of the smallest scenario, or why there is none. Uses the one in the folder if there is one already.
-    pub fn minimal(
-        &self,
-        folder: Option<&Path>,
-        registry: &Registry,
-        options: &Options,
-        run_limit: Duration,
-    ) -> Result<String, String> {
-        let kept = folder.and_then(|folder| std::fs::read_to_string(folder.join(self.name()).join(MINIMAL)).ok());
-        if let Some(kept) = kept {
-            return Ok(kept);
+    /// Counts a diagnosis that was made after the verdict.
+    pub fn count_disk_needs(&self, tallies: &mut [Tally], needs: &DiskNeeds) {
+        if !self.is_diagnosed {
+            let counts = tallies[self.index].disk_needs.entry(self.signature.clone());
+            counts.or_insert_with(|| [(needs.label(), 1)].into());
         }
-        if !self.repeats() {
-            return Err("not shrunk: the failure is not reproducible".to_owned());
-        }
-        if options.time == Some(Duration::ZERO) {
-            return Err("not shrunk: --shrink-time is 0".to_owned());
-        }
-        let planned = self.planned(registry).map_err(|error| error.to_string())?;
-        let limit = RunLimit::new(run_limit);
-        let shrunk =
-            shrink::shrink_within(&limit, &false.into(), &planned, registry, self.verdict.seed, options, &mut |_| {});
-        shrunk.map(|shrunk| shrunk.text).map_err(|refusal| format!("not shrunk: {}", refusal.why))
     }
 
-    /// Writes the finding's folder below `folder`, atomically, and returns its facts. Does nothing if the folder is
-    /// complete already. `tracee` repeats the run of a file or token for the explanation.
-    pub fn write(
-        &self,
-        folder: &Path,
-        minimal: &Result<String, String>,
-        registry: &Registry,
-        tracee: &dyn Fn(String) -> Option<Tracee>,
-    ) -> Result<Vec<String>, String> {
-        let path = folder.join(self.name());
-        let temporary = folder.join(format!(".{}", self.name()));
-        if path.join(FACTS).exists() {
-            return Ok(Vec::new());
+    /// Gives it a folder below `failures` with its token and facts, unless there is one. That takes no run.
+    pub(super) fn store(&self, failures: &Path) -> io::Result<()> {
+        let folder = failures.join(self.name());
+        if folder.join(TOKEN).exists() {
+            return Ok(());
         }
-        let write = || -> io::Result<Vec<String>> {
-            if temporary.exists() {
-                std::fs::remove_dir_all(&temporary)?;
-            }
-            std::fs::create_dir_all(&temporary)?;
-            std::fs::write(temporary.join(TOKEN), format!("{}\n", self.verdict.token()))?;
-            if let Ok(text) = minimal {
-                std::fs::write(temporary.join(MINIMAL), text)?;
-            }
-            let subject = match minimal {
-                Ok(_) => temporary.join(MINIMAL).to_string_lossy().into_owned(),
-                Err(_) => self.verdict.token().to_string(),
-            };
-            let mut report = None;
-            if let Some((scenario, mut drawn)) = self.shown_run(&path, minimal.as_ref().ok(), registry) {
-                report = Some(explain(&scenario, registry, &drawn, || tracee(subject)));
-                drawn.settings.narrate = false;
-                super::nodes::write(&temporary, &scenario, registry, &drawn)?;
-            }
-            let facts = self.facts(minimal.as_ref().err(), report.as_ref());
-            let text = format!("{}\n{}\n{}\n", self.signature, facts.join("\n"), self.verdict.replay());
-            std::fs::write(temporary.join(FACTS), text)?;
-            if let Some((report, story)) = report {
-                std::fs::write(temporary.join(REPORT), page::html_with_story(&report, &story))?;
-            }
-            super::folder::publish(&temporary, &path)?;
-            Ok(facts)
-        };
-        write().map_err(|error| format!("cannot write {}: {error}", path.display()))
+        let record = self.record(self.facts(Vec::new()), false, None);
+        Draft::begin(&folder)?.publish(Some(&self.verdict.token()), &record, Minimal::Stays)
     }
 
-    /// The finding's entry in the summary; `None` if the sweep wrote no folder for it.
+    /// What its verdict says, with further lines about its disk.
+    pub(super) fn facts(&self, disk: Vec<String>) -> Vec<String> {
+        let Verdict { seed, facts, blame, .. } = &self.verdict;
+        let run = format!("{}, seed {seed}", self.scenario.path);
+        [vec![run], facts.clone(), disk, Vec::from_iter(blame.map(Blame::line))].concat()
+    }
+
+    pub(super) fn record(&self, facts: Vec<String>, finished: bool, disk: Option<Diagnosis>) -> Record {
+        Record {
+            format: FORMAT,
+            signature: self.signature.clone(),
+            facts,
+            replay: self.verdict.replay(),
+            finished,
+            disk,
+        }
+    }
+
+    /// The finding's entry in the summary; `None` if it has no folder.
     pub fn kept(&self, out: &Path) -> Option<serde_json::Value> {
         let folder = format!("{}/{}", super::journal::FAILURES, self.name());
-        let text = std::fs::read_to_string(out.join(&folder).join(FACTS)).ok()?;
-        let mut facts: Vec<&str> = text.strip_prefix(self.signature)?.trim().lines().collect();
-        let replay = facts.pop();
+        let Record { facts, replay, .. } = Record::read(&out.join(&folder))?;
+        let facts = Vec::from_iter(facts.iter().flat_map(|fact| fact.lines()));
         let files: Vec<_> = [MINIMAL, REPORT].into_iter().filter(|it| out.join(&folder).join(it).exists()).collect();
         Some(serde_json::json!({
             "signature": self.signature, "negative": self.scenario.is_negative(), "folder": folder, "files": files,
             "facts": facts, "replay": replay,
         }))
-    }
-
-    fn facts(&self, not_shrunk: Option<&String>, report: Option<&(Report, Story)>) -> Vec<String> {
-        let Verdict { seed, facts, .. } = self.verdict;
-        let mut lines = vec![format!("{}, seed {seed}", self.scenario.path)];
-        lines.extend(facts.iter().cloned());
-        lines.extend(self.verdict.blame.map(Blame::line));
-        lines.extend(not_shrunk.cloned());
-        if let Some((report, story)) = report {
-            if not_shrunk.is_none() {
-                lines.push(format!("The smallest run has {}.", counted(report.failing.verdict.events, "event")));
-                // Its story may be about another value than the original run's.
-                lines.extend(report.failing.verdict.facts.first().filter(|own| !facts.contains(own)).cloned());
-            }
-            lines.extend(story.screen(report));
-            lines.extend(story::places(report));
-        }
-        lines
-    }
-
-    /// The shrunk run, whose scenario will be in the folder `path`. If there is none, the original run.
-    fn shown_run(&self, path: &Path, minimal: Option<&String>, registry: &Registry) -> Option<(Scenario, Drawn)> {
-        if !self.repeats() {
-            return None;
-        }
-        let (scenario, seed) = match minimal {
-            Some(text) => {
-                // The folder does not exist yet, so the paths in the text are resolved as they were while shrinking.
-                let mut shrunk = Scenario::parse(&self.scenario.path, text, registry).ok()?;
-                shrunk.path = path.join(MINIMAL).to_string_lossy().replace('\\', "/");
-                let seed = shrunk.seed.unwrap_or(self.verdict.seed);
-                (shrunk, seed)
-            }
-            None => (self.planned(registry).ok()?.sized(self.verdict.seed).into_owned(), self.verdict.seed),
-        };
-        let scenario = scenario.with_checkpoints();
-        let drawn = scenario.draw(seed, Keep::ALL.trace, true).ok()?;
-        Some((scenario, drawn))
     }
 
     /// Saves the smallest scenario among the regressions, never over another; `None` if this failure is already there.
@@ -215,7 +175,7 @@ impl Finding<'_> {
                 }
                 Err(error) if error.kind() == io::ErrorKind::AlreadyExists => {
                     let there = Scenario::load(&path.to_string_lossy(), registry);
-                    if there.is_ok_and(|there| there.expect.signature.as_deref() == Some(self.signature)) {
+                    if there.is_ok_and(|there| there.expect.signature.as_ref() == Some(&self.signature)) {
                         return Ok(None);
                     }
                 }
@@ -228,19 +188,4 @@ impl Finding<'_> {
             self.signature
         ))
     }
-}
-
-fn explain(
-    scenario: &Scenario,
-    registry: &Registry,
-    drawn: &Drawn,
-    tracee: impl FnOnce() -> Option<Tracee>,
-) -> (Report, Story) {
-    let mut report = Report::new(scenario, registry, drawn, |_| {});
-    if guesses() {
-        report = report.with_deciding_event(scenario, registry, drawn).with_spots(tracee().as_ref());
-    }
-    let story = Story::new(&report, scenario, registry, drawn);
-    report.diagnose_disk(scenario, registry);
-    (report, story)
 }

@@ -5,8 +5,8 @@
 //!
 //! Start reading at [`sweep`]. `schedule` maps a chunk's number to its seeds, `recipe` runs one seed, and [`tally`] adds
 //! up the verdicts of a scenario. [`journal`] keeps them for resuming. `amounts` looks for too little work and too
-//! much state. Afterwards, [`findings`] shrinks and explains the
-//! failures, and [`reports`] and [`night`] write the summaries.
+//! much state. [`stored`] retries the failures of earlier sweeps. Afterwards, an [`inquiry`] explains and shrinks each of the
+//! [`findings`], and [`reports`] and [`night`] write the summaries.
 
 #![allow(clippy::disallowed_types, clippy::disallowed_methods, reason = "how long runs take is reported, never judged")]
 
@@ -16,10 +16,12 @@ mod demanded;
 pub(crate) mod digest;
 pub(crate) mod error;
 mod extra_runs;
+mod files;
 pub mod findings;
 pub mod folder;
 mod idle_faults;
 mod inputs;
+pub mod inquiry;
 pub mod interrupt;
 pub mod journal;
 pub mod night;
@@ -32,26 +34,30 @@ pub mod queue;
 pub mod ran;
 pub mod reach;
 pub mod recipe;
+mod record;
 mod regressions;
 pub mod reports;
 mod schedule;
+pub mod stored;
 pub mod tally;
 
 pub use error::Stopped;
 pub use options::Options;
 pub use pressure::Pressure;
+pub use record::Diagnosis;
 pub use schedule::{CHUNK, Shard};
 
 use crate::watchdog::Watchdog;
 use contract::time::Duration;
 use error::Error;
-use journal::Past;
+use journal::{Journal, Past};
 use recipe::Recipe;
 use scenario::{Registry, Scenario, Verdict, parallel};
 use schedule::Schedule;
 use std::cell::RefCell;
 use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
 use std::time::Instant;
+use stored::Stored;
 use tally::Tally;
 
 /// Receives the result of each run, in seed order.
@@ -60,7 +66,7 @@ pub trait Watcher {
     fn finished(&mut self, index: usize, scenario: &Scenario, verdict: &Verdict) -> std::io::Result<()>;
     /// Called before the first chunk and after each: with the number of runs done, planned (if known) and failed.
     fn tick(&mut self, runs: u64, planned: Option<u64>, failed: u64);
-    /// Called when the queue fails, and when it works again.
+    /// Called for each stored failure, when the queue fails, and when it works again.
     fn note(&mut self, _message: &str) {}
 }
 
@@ -128,15 +134,15 @@ impl Sweep<'_> {
     }
 }
 
-/// Runs the sweep from where `past` ends; returns one tally for each scenario. Fails if a plan cannot be built, if
-/// results cannot be written, or if `past` belongs to another sweep.
+/// Runs the sweep from where its `journal` ends; returns one tally for each scenario. Fails if a plan cannot be built, if
+/// results cannot be written, or if the journal's results belong to other inputs.
 ///
 /// If a handler never returns and runs have a time limit, this prints the seed and exits the process with code 3.
 pub fn sweep(
     scenarios: &[Scenario],
     registry: &Registry,
     options: &Options,
-    past: Option<Past>,
+    journal: Option<&mut Journal>,
     watcher: &mut dyn Watcher,
 ) -> Result<Vec<Tally>, Stopped> {
     let watchdog = Watchdog::start(options.run_limit);
@@ -150,15 +156,13 @@ pub fn sweep(
     let tallies = Tally::of_recipes(&sweep.recipes, options)?;
     let inputs = inputs::Known::default();
     let mut totals =
-        Totals { sweep: &sweep, options, tallies, inputs, runs: 0, failed: 0, events: 0, is_complete: false };
-    let start = match past {
-        Some(past) => totals.add_past(past)?,
-        None => Position::default(),
-    };
+        Totals { sweep: &sweep, options, tallies, inputs, journal, runs: 0, failed: 0, events: 0, is_complete: false };
+    let start = totals.begin(watcher)?;
     if totals.is_complete {
         return Ok(totals.finish());
     }
     watcher.tick(totals.runs, sweep.schedule.planned(), totals.failed);
+    sweep.schedule.start_clock(options);
     let watcher = RefCell::new(watcher);
     let mut outcome = Ok(());
     let collect = |result: ChunkResult| {
@@ -196,6 +200,7 @@ struct Totals<'a> {
     options: &'a Options,
     tallies: Vec<Tally>,
     inputs: inputs::Known,
+    journal: Option<&'a mut Journal>,
     runs: u64,
     failed: u64,
     events: u64,
@@ -204,9 +209,26 @@ struct Totals<'a> {
 }
 
 impl Totals<'_> {
+    /// Reads the journal's results, retries its stored failures, and starts it. Returns where the seeds continue.
+    fn begin(&mut self, watcher: &mut dyn Watcher) -> Result<Position, Error> {
+        let Some(journal) = self.journal.take() else { return Ok(Position::default()) };
+        let start = journal.past.take().map_or(Ok(Position::default()), |past| self.add_past(past))?;
+        let (recipes, options) = (&self.sweep.recipes, self.options);
+        journal.stored =
+            stored::retry(&journal.folder, recipes, &self.tallies, options, &mut |line| watcher.note(line));
+        self.failed += journal.stored.iter().filter_map(Stored::failure).count() as u64;
+        self.is_complete |= options.stop_after_failures.is_some_and(|limit| self.failed >= limit);
+        journal.start().map_err(Error::WriteResults)?;
+        self.journal = Some(journal);
+        Ok(start)
+    }
+
     /// Completes the tallies after the last run.
     fn finish(self) -> Vec<Tally> {
-        let Totals { sweep, options, mut tallies, .. } = self;
+        let Totals { sweep, options, mut tallies, journal, .. } = self;
+        for stored in journal.iter().flat_map(|journal| &journal.stored) {
+            stored.add_to(&mut tallies[stored.index]);
+        }
         let is_regression = |index: usize| {
             let scenario = &sweep.recipes[index].scenario;
             options.is_regression(scenario) || options.runs_once(scenario)
@@ -240,10 +262,12 @@ impl Totals<'_> {
                 self.sweep.recipes[index].diagnose_disk(&mut verdict);
             }
             self.inputs.keep_new(&mut verdict);
-            watcher.finished(index, &self.sweep.recipes[index].scenario, &verdict).map_err(Error::WriteResults)?;
+            let scenario = &self.sweep.recipes[index].scenario;
+            let appended = self.journal.as_mut().map_or(Ok(()), |journal| journal.append(index, scenario, &verdict));
+            appended.and_then(|()| watcher.finished(index, scenario, &verdict)).map_err(Error::WriteResults)?;
             self.add(index, &verdict);
         }
-        Ok(())
+        self.journal.as_mut().map_or(Ok(()), |journal| journal.flush()).map_err(Error::WriteResults)
     }
 
     fn add(&mut self, index: usize, verdict: &Verdict) {

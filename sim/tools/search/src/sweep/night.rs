@@ -2,6 +2,7 @@
 //! `nights.jsonl`, which the next sweep in that folder continues.
 
 use super::digest::{Detail, Digest};
+use super::files;
 use super::journal::{self, INDEX, SUMMARY};
 use super::tally::Tally;
 use explain::page::tables;
@@ -32,7 +33,7 @@ pub fn write_summary(folder: &Path, mut summary: Value, tallies: &[Tally], kept:
     nights.retain(|night| night["began"] != tonight["began"]);
     nights.push(tonight);
     nights.drain(..nights.len().saturating_sub(NIGHTS_MAX));
-    journal::replace(&folder.join(NIGHTS), &nights.iter().map(|night| format!("{night}\n")).collect::<String>())?;
+    files::replace(&folder.join(NIGHTS), &nights.iter().map(|night| format!("{night}\n")).collect::<String>())?;
     // Speed is known only of the runs since the sweep was last resumed.
     let speeds: Vec<f64> = tallies.iter().map(|tally| tally.timed as f64 / tally.wall.as_secs_f64()).collect();
     let notices: Vec<_> = tallies.iter().map(|tally| Digest::of(tally).notices(Detail::Brief)).collect();
@@ -40,8 +41,8 @@ pub fn write_summary(folder: &Path, mut summary: Value, tallies: &[Tally], kept:
         .map(|blame| (blame.word(), json!({ "label": blame.label(), "culprit": blame.culprit() })));
     let blames = Value::from_iter(blames);
     let data = json!({ "summary": summary, "nights": nights, "speeds": speeds, "notices": notices, "blames": blames });
-    journal::replace(&folder.join(INDEX), &tables(PAGE, &data))?;
-    journal::replace(&folder.join(SUMMARY), &format!("{summary}\n"))
+    files::replace(&folder.join(INDEX), &tables(PAGE, &data))?;
+    files::replace(&folder.join(SUMMARY), &format!("{summary}\n"))
 }
 
 /// The summaries of earlier sweeps, oldest first.

@@ -7,6 +7,7 @@ use clap::{Args, FromArgMatches};
 use contract::time::Duration;
 use scenario::file::Strategy;
 use scenario::{Scenario, parallel, units};
+use std::collections::BTreeMap;
 use std::ops::Range;
 use std::path::PathBuf;
 use std::sync::Arc;
@@ -25,7 +26,8 @@ pub struct Options {
     /// reports how many new states it has reached.
     #[arg(long, value_enum, help_heading = "What to run")]
     pub strategy: Option<Strategy>,
-    /// Runs consecutive seeds for this long, alternating between the scenarios.
+    /// Runs consecutive seeds for this long, alternating between the scenarios. Without --seeds, goes on after the
+    /// seeds of earlier sweeps in --out.
     #[arg(long, value_parser = units::duration, help_heading = "When to stop")]
     pub time: Option<Duration>,
     /// Runs consecutive seeds until N events were handled, alternating between the scenarios.
@@ -80,6 +82,9 @@ pub struct Options {
     /// Each scenario's share of a sweep with `--changed`.
     #[arg(skip)]
     pub portions: Vec<Portion>,
+    /// For the path of a scenario, the seed after the last one that earlier sweeps in the same folder have run.
+    #[arg(skip)]
+    pub next_seeds: BTreeMap<String, u64>,
     /// The queue, once connected.
     #[arg(skip)]
     pub posting: Option<Posting>,
@@ -113,6 +118,12 @@ impl Options {
         let is_endless = self.time.is_some() || self.events.is_some() || self.until_quiet.is_some();
         let only_seed = seeds.filter(|it| !is_endless && it.end.saturating_sub(it.start) == 1).map(|it| it.start);
         scenario.saved_seed().is_some() || only_seed.is_some_and(|seed| scenario.is_saved_run(seed))
+    }
+
+    /// The seed at which a timed sweep goes on after earlier ones. A regression test begins with its own seed.
+    pub fn next_seed(&self, scenario: &Scenario) -> Option<u64> {
+        let goes_on = self.time.is_some() && self.seeds.is_none() && !self.runs_once(scenario);
+        self.next_seeds.get(&scenario.path).copied().filter(|_| goes_on && scenario.saved_seed().is_none())
     }
 
     /// Worker threads.

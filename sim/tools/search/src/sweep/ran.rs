@@ -86,7 +86,7 @@ pub fn learn(root: &Path, measured: &BTreeMap<String, Measured>) -> Result<Vec<P
         for parts in record.files.values_mut() {
             parts.retain(|name, _| record.scenarios.contains(name));
         }
-        super::journal::replace(file, &record.text())?;
+        super::files::replace(file, &record.text())?;
     }
     Ok(by_file.into_keys().collect())
 }

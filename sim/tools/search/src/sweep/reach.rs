@@ -85,7 +85,7 @@ pub fn learn(tally: &Tally) -> Result<PathBuf, String> {
     for (name, reach) in all.iter().filter(|(name, _)| file.with_file_name(name).exists()) {
         text += &lines(name, reach);
     }
-    super::journal::replace(&file, &text)?;
+    super::files::replace(&file, &text)?;
     Ok(file)
 }
 

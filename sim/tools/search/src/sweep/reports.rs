@@ -29,7 +29,7 @@ fn scenario(tally: &Tally) -> Value {
             "first_at": Time(group.first.virtual_time).to_string(),
             "blame": group.first.blame,
             "disk_needs": tally.disk_needs.get(signature).cloned().unwrap_or_default(),
-            "disk_sample": group.count.min(super::tally::DISK_SAMPLE),
+            "disk_sample": tally.disk_sample(group),
             "oracle": group.first.oracle, "replay": group.first.replay(),
         })
     };

@@ -5,6 +5,7 @@
 use crate::sweep::{Options, changed};
 use scenario::Scenario;
 use std::ops::Range;
+use std::sync::OnceLock;
 use std::time::Instant;
 
 /// Seeds of one shard in a chunk: enough to make handing out cheap, few enough that threads finish together.
@@ -50,8 +51,8 @@ pub struct Schedule {
     chunk: u64,
     /// The order in which the scenarios take turns, again and again; empty if they run one after the other.
     round: Vec<usize>,
-    /// When to stop.
-    deadline: Option<Instant>,
+    /// When to stop, once the clock has started.
+    deadline: OnceLock<Instant>,
     /// The number of chunks that run even after the deadline. A sweep for a change proves nothing without its saved
     /// failures and one turn of the search.
     owed: u64,
@@ -77,7 +78,7 @@ impl Schedule {
             }
             let of_file = || scenario.seeds.clone().or_else(|| scenario.saved_seed().map(|seed| seed..seed + 1));
             let range = options.seeds.clone().or_else(of_file).unwrap_or(USUAL_SEEDS);
-            if endless { range.start..u64::MAX } else { range }
+            if endless { range.start.max(options.next_seed(scenario).unwrap_or(0))..u64::MAX } else { range }
         };
         Schedule {
             ranges: scenarios.iter().map(range).collect(),
@@ -88,11 +89,18 @@ impl Schedule {
                 None if options.is_round_robin() => (0..scenarios.len()).collect(),
                 None => Vec::new(),
             },
-            deadline: options.time.map(|time| Instant::now() + time),
+            deadline: OnceLock::new(),
             owed: match options.changed {
                 Some(_) => scenarios.iter().filter(|scenario| options.runs_once(scenario)).count() as u64 + 1,
                 None => 0,
             },
+        }
+    }
+
+    /// Starts the time of the sweep, if that is limited.
+    pub fn start_clock(&self, options: &Options) {
+        if let Some(time) = options.time {
+            self.deadline.get_or_init(|| Instant::now() + time);
         }
     }
 
@@ -108,7 +116,7 @@ impl Schedule {
     /// Whether the sweep's time limit has passed. Checked before a chunk's number is taken, so that every number that
     /// was taken has a chunk.
     pub fn is_too_late_for(&self, chunk: u64) -> bool {
-        chunk >= self.owed && self.deadline.is_some_and(|deadline| Instant::now() >= deadline)
+        chunk >= self.owed && self.deadline.get().is_some_and(|deadline| Instant::now() >= *deadline)
     }
 
     /// Whether this shard has any seed of the scenario with this index.
@@ -178,7 +186,7 @@ mod tests {
             shard: Shard { index: 1, count: 3 },
             chunk: CHUNK,
             round: Vec::new(),
-            deadline: None,
+            deadline: OnceLock::new(),
             owed: 0,
         };
         let mut seen = [Vec::new(), Vec::new()];
@@ -197,7 +205,7 @@ mod tests {
             shard: Shard::WHOLE,
             chunk: CHUNK,
             round: vec![0, 1],
-            deadline: None,
+            deadline: OnceLock::new(),
             owed: 0,
         };
         let chunks: Vec<(usize, Vec<u64>)> =

@@ -26,7 +26,7 @@ use std::collections::{BTreeMap, BTreeSet};
 const GROUPS_MAX: usize = 1_000;
 
 /// Only this many failures of each signature are rerun to find what they need from the disk.
-pub(super) const DISK_SAMPLE: u64 = 4;
+const DISK_SAMPLE: u64 = 4;
 
 /// The most distinct warnings of runs in a brief report.
 const WARNINGS_SHOWN: usize = 3;
@@ -100,7 +100,7 @@ pub struct Tally {
     idle_faults: IdleFaults,
     obstacle: Obstacle,
     is_about_crashes: bool,
-    /// Whether it starts a whole application, so that only the first failure of each signature is rerun.
+    /// Whether it has executables, so that only one failure of each signature is rerun, and only after the verdict.
     is_costly: bool,
     /// Whether the scenario is a saved regression, which passes even if its faults never fire.
     is_regression: bool,
@@ -109,7 +109,7 @@ pub struct Tally {
     /// The runs with other timing, after a saved failure has passed.
     nearby_runs: u64,
     /// Says that those were too few.
-    unsettled: Option<String>,
+    pub(super) unsettled: Option<String>,
     /// Why the sweep may pass without running it.
     pub(super) excuse: Option<&'static str>,
     /// The runs whose faults were aimed at a fact. They reach other facts than usual.
@@ -239,7 +239,7 @@ impl Tally {
             idle_faults: IdleFaults::new(scenario),
             obstacle: Obstacle::of(scenario),
             is_about_crashes: scenario.is_about_crashes(),
-            is_costly: scenario.has_shell_commands(),
+            is_costly: scenario.has_executables(),
             is_regression: options.is_regression(scenario),
             is_brief: options.changed.is_some(),
             quiet_below: options.until_quiet,
@@ -444,12 +444,16 @@ impl Tally {
     /// Whether this run, if it is counted next, is in the [`DISK_SAMPLE`]. The cause of a planted defect is known.
     pub(super) fn samples_disk_of(&self, run: &Verdict) -> bool {
         let earlier = run.signature.as_ref().and_then(|signature| self.groups.get(signature));
-        let has_room =
-            earlier.map_or(self.groups.len() < GROUPS_MAX, |group| group.count < DISK_SAMPLE && !self.is_costly);
-        run.failed() && has_room && !self.is_negative()
+        let has_room = earlier.map_or(self.groups.len() < GROUPS_MAX, |group| group.count < DISK_SAMPLE);
+        run.failed() && has_room && !self.is_negative() && !self.is_costly
     }
 
-    fn fail(&mut self, verdict: &Verdict) {
+    /// How many failures of a group are rerun for their disk.
+    pub(super) fn disk_sample(&self, group: &Group) -> u64 {
+        group.count.min(if self.is_costly { 1 } else { DISK_SAMPLE })
+    }
+
+    pub(super) fn fail(&mut self, verdict: &Verdict) {
         let signature = verdict.signature.clone().unwrap_or_else(|| verdict.exit.word().to_owned());
         if let Some(group) = self.groups.get_mut(&signature) {
             group.count += 1;

@@ -3,6 +3,7 @@
 mod applications;
 mod assertions;
 mod checkpoints;
+mod costs;
 mod gaps;
 mod ipc;
 pub mod linux;

@@ -124,11 +124,10 @@ fn unsynced_server() -> Project {
 }
 
 #[test]
-fn only_the_first_failures_of_a_signature_are_rerun_for_their_disk() {
+fn only_the_first_failure_of_a_signature_is_rerun_for_its_disk() {
     let said =
-        unsynced_server().expect(Exit::Panicked, "sweep @/test.toml --seeds 1..99 --stop-after-failures 6 --json");
-    assert_eq!(said.matches("\"weakness\":\"unsynced-data\"").count(), 4, "{said}");
-    assert!(said.contains("\"disk_sample\":4"), "{said}");
+        unsynced_server().expect(Exit::Panicked, "sweep @/test.toml --seeds 1..99 --stop-after-failures 3 --json");
+    assert!(said.contains(r#""disk_needs":{"unsynced-data (ext4, xfs, btrfs)":1},"disk_sample":1"#), "{said}");
 }
 
 #[test]
