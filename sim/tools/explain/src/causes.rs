@@ -8,7 +8,7 @@
 //! A message that was lost or delayed can be a cause too, because nobody can say what it would have changed. The cone
 //! therefore includes everything that a fault prevented or delayed before the evidence, and what led to it.
 
-use crate::model::{Deed, Run};
+use crate::model::{Deed, Run, WAKE_UP};
 use kernel::{FaultKind, Target, What};
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -40,7 +40,7 @@ pub enum Near {
     /// It happened before the evidence and may have influenced it.
     Before,
     /// It is on a chain of messages, timers, restarts and faults that ends in the evidence, or it is the first effect
-    /// of a fault on a process or link.
+    /// of a fault on a process or link. An [idle](crate::model::Event::is_idle) event only passes such a chain on.
     Direct,
     /// It stated the facts behind the verdict.
     Evidence,
@@ -67,10 +67,11 @@ pub fn slice(run: &Run) -> Slice {
     let mut near = vec![Near::Outside; run.events.len()];
     let harm = harm(run, &because, evidence.iter().copied().max().unwrap_or_default());
     let mut ends: Vec<usize> = evidence.iter().copied().chain(first_said(run, &evidence)).collect();
-    raise(&mut near, Near::Direct, ancestors(&because, &ends, true));
+    let chains = ancestors(&direct_causes(run, &because), &ends);
+    raise(&mut near, Near::Direct, chains.into_iter().filter(|event| !run.events[*event].is_idle));
     raise(&mut near, Near::Direct, firsts(run, &harm));
     ends.extend(harm.iter().flat_map(|harm| [harm.event, harm.by]));
-    raise(&mut near, Near::Before, ancestors(&because, &ends, false));
+    raise(&mut near, Near::Before, ancestors(&because, &ends));
     raise(&mut near, Near::Evidence, evidence.iter().copied());
     Slice { near, because, evidence }
 }
@@ -93,14 +94,32 @@ fn raise(near: &mut [Near], level: Near, events: impl IntoIterator<Item = usize>
     }
 }
 
-/// All events that one of `ends` depends on, including `ends`; `direct` ignores program order and shared files.
-fn ancestors(because: &Causes, ends: &[usize], direct: bool) -> BTreeSet<usize> {
-    let wanted = |why: Because| !direct || !matches!(why, Because::Before | Because::File);
+/// The edges without program order and shared files.
+///
+/// A program has one timer for all of its sleeps, so a chain of wake-ups would lead through its whole life. Such a chain
+/// ends where an operation begins.
+fn direct_causes(run: &Run, because: &Causes) -> Causes {
+    let invocations: BTreeSet<usize> = run.operations.iter().map(|operation| operation.event).collect();
+    let direct = |(index, causes): (usize, &Vec<(usize, Because)>)| {
+        let event = &run.events[index];
+        let begins_anew = event.what == What::Timer && event.tag == WAKE_UP && invocations.contains(&index);
+        let is_direct = |(_, why): &(usize, Because)| match why {
+            Because::Before | Because::File => false,
+            Because::Cause => !begins_anew,
+            _ => true,
+        };
+        causes.iter().copied().filter(is_direct).collect()
+    };
+    because.iter().enumerate().map(direct).collect()
+}
+
+/// All events that one of `ends` depends on, including `ends`.
+fn ancestors(because: &Causes, ends: &[usize]) -> BTreeSet<usize> {
     let mut found = BTreeSet::new();
     let mut open = ends.to_vec();
     while let Some(event) = open.pop() {
         if found.insert(event) {
-            open.extend(because[event].iter().filter(|(_, why)| wanted(*why)).map(|(cause, _)| *cause));
+            open.extend(because[event].iter().map(|(cause, _)| *cause));
         }
     }
     found

@@ -8,6 +8,7 @@ use contract::timer::Alarm;
 use kernel::{DiskCall, Family, FaultKind, FaultSpec, FaultVariant, What};
 use scenario::file::procedure::Procedure;
 use scenario::{Exit, Verdict};
+use serde::Serialize;
 
 /// The tag of a hosted program's timer. It has only one, for all of its sleeps and timeouts.
 pub(crate) const WAKE_UP: u32 = Alarm::NEXT_JOB - 1;
@@ -27,6 +28,8 @@ pub struct Run {
     pub events: Vec<Event>,
     /// The fault windows: one per occurrence of a fault.
     pub windows: Vec<Window>,
+    /// The operations of the clients, if they state a history.
+    pub operations: Vec<Operation>,
     /// When the system was healed, in nanoseconds.
     pub healed: Option<u64>,
     /// When the recording ended, in nanoseconds.
@@ -118,6 +121,34 @@ pub struct Event {
     pub window: Option<usize>,
     /// The fault windows that affected it.
     pub met: Vec<usize>,
+    /// Whether a hosted program woke up, or got a packet without data, and at most read files or sent such packets.
+    pub is_idle: bool,
+}
+
+/// An operation of a client.
+#[derive(Clone, Debug, Serialize)]
+pub struct Operation {
+    /// The event that invoked it.
+    pub event: usize,
+    /// When, in nanoseconds.
+    pub at: u64,
+    /// The description of its step, or else its action and input.
+    pub text: String,
+    /// `None` if it was still open at the end.
+    pub completion: Option<Completion>,
+}
+
+/// The end of an operation.
+#[derive(Clone, Debug, Serialize)]
+pub struct Completion {
+    /// The event in which the client learned of it.
+    pub event: usize,
+    /// When, in nanoseconds.
+    pub at: u64,
+    /// `ok`, `fail` or `info`, as in the history.
+    pub outcome: String,
+    /// What it returned; empty if nothing.
+    pub output: String,
 }
 
 /// A message that arrived or was lost.

@@ -3,11 +3,12 @@
 use crate::causes::{Because, Slice};
 use crate::difference::{Difference, phrase};
 use crate::locate::{self, Spot};
-use crate::model::{Deed, Effect, Event, Run, Window};
+use crate::model::{Deed, Effect, Run, Window};
 use crate::report::Report;
 use crate::sites::Site;
-use crate::story::Story;
+use crate::story::{Caption, Story};
 use crate::summary;
+use contract::DiskError;
 use kernel::What;
 use scenario::places::Place;
 use scenario::verdict::hex;
@@ -16,13 +17,15 @@ use serde_json::{Value, json};
 use textio::output;
 
 const PAGE: &str = include_str!("page/page.html");
-const STYLE: &str = concat!(include_str!("page/page.css"), include_str!("page/story.css"));
-const SCRIPTS: [&str; 6] = [
+const STYLE: &str =
+    concat!(include_str!("page/page.css"), include_str!("page/story.css"), include_str!("page/lists.css"));
+const SCRIPTS: [&str; 7] = [
     include_str!("page/model.js"),
     include_str!("page/layout.js"),
     include_str!("page/draw.js"),
     include_str!("page/details.js"),
     include_str!("page/story.js"),
+    include_str!("page/lists.js"),
     include_str!("page/page.js"),
 ];
 
@@ -36,7 +39,7 @@ pub fn html(report: &Report) -> String {
 
 /// Renders the page with a story on its first screen.
 pub fn html_with_story(report: &Report, story: &Story) -> String {
-    let mut data = data(report);
+    let mut data = data_with(report, &story.captions(report));
     data["replay"] = report.failing.verdict.replay().into();
     data["story"] = story.page_data(report);
     data["blame"] = json!(story.blame().map(|blame| json!({ "label": blame.label(), "culprit": blame.culprit() })));
@@ -76,6 +79,10 @@ fn embeddable(data: &Value) -> String {
 
 /// All data of the page. Times are in nanoseconds; events are referenced by their index in `events`.
 pub fn data(report: &Report) -> Value {
+    data_with(report, &[])
+}
+
+fn data_with(report: &Report, captions: &[Caption]) -> Value {
     let Report {
         title, sentence, about, failing, slice, faults, spots, curve, sites, passing, alone, untraced, ..
     } = report;
@@ -111,8 +118,9 @@ pub fn data(report: &Report) -> Value {
         "tree": failing.tree,
         "spots": spots.iter().map(|it| spot(it, failing)).collect::<Vec<_>>(),
         "sites": sites.iter().map(site).collect::<Vec<_>>(),
-        "failing": run(failing, Some(slice)),
-        "passing": passing.as_ref().map(|it| run(&it.run, None)),
+        "failing": run(failing, Some(slice), captions),
+        "operations": failing.operations,
+        "passing": passing.as_ref().map(|it| run(&it.run, None, &[])),
         "passing_is": passing.as_ref().map(|it| &it.words),
         "alone": alone,
         "difference": passing.as_ref().and_then(|it| it.difference.as_ref()).map(difference),
@@ -145,8 +153,8 @@ fn difference(it: &Difference) -> Value {
     })
 }
 
-fn run(run: &Run, slice: Option<&Slice>) -> Value {
-    let events = run.events.iter().enumerate().map(|(index, event)| shown_event(run, slice, index, event));
+fn run(run: &Run, slice: Option<&Slice>, captions: &[Caption]) -> Value {
+    let events = (0..run.events.len()).map(|index| shown_event(run, slice, index, captions.get(index)));
     json!({
         "end": run.end,
         "healed": run.healed,
@@ -207,6 +215,15 @@ struct ShownEvent<'a> {
     /// Text.
     #[serde(skip_serializing_if = "str::is_empty")]
     m: &'a str,
+    /// The decoded request or reply that arrived, or what a timer was for.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    q: Option<&'a str>,
+    /// Printed lines, each with whether it reports a problem.
+    #[serde(skip_serializing_if = "<[_]>::is_empty")]
+    l: &'a [(String, bool)],
+    /// Whether it is merged with its idle neighbours.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    y: bool,
     /// Effects.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     f: Vec<ShownEffect<'a>>,
@@ -239,12 +256,18 @@ struct ShownEffect<'a> {
     /// The fault windows that affected such a message.
     #[serde(skip_serializing_if = "<[usize]>::is_empty")]
     h: &'a [usize],
+    /// The decoded request or reply that was sent.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    q: Option<&'a str>,
     /// Undone by a crash.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     x: bool,
 }
 
-fn shown_event<'a>(run: &'a Run, slice: Option<&Slice>, index: usize, event: &'a Event) -> Value {
+fn shown_event<'a>(run: &'a Run, slice: Option<&Slice>, index: usize, caption: Option<&'a Caption>) -> Value {
+    let event = &run.events[index];
+    let text = caption.and_then(|caption| caption.text.as_deref()).unwrap_or(&event.text);
+    let effect = |(nth, effect)| shown_effect(run, effect, caption.and_then(|caption| caption.effects.get(&nth)));
     let because = slice.map(|slice| &*slice.because[index]).unwrap_or_default();
     let message = event.message.as_ref();
     let shown = ShownEvent {
@@ -261,8 +284,11 @@ fn shown_event<'a>(run: &'a Run, slice: Option<&Slice>, index: usize, event: &'a
         b: because.iter().map(|(event, why)| (*event, why_word(*why))).collect(),
         z: slice.map(|slice| slice.near[index] as u8).filter(|near| *near > 0),
         d: phrase(run, event),
-        m: if matches!(event.what, What::Refuse | What::Halt) { "" } else { &event.text },
-        f: event.effects.iter().map(|effect| shown_effect(run, effect)).collect(),
+        m: if matches!(event.what, What::Refuse | What::Halt) { "" } else { text },
+        q: caption.and_then(|caption| caption.what.as_deref()),
+        l: caption.map_or(&[], |caption| &caption.output),
+        y: event.is_idle || caption.is_some_and(|caption| caption.is_idle_timer),
+        f: event.effects.iter().enumerate().map(effect).collect(),
         g: event.window,
         h: &event.met,
     };
@@ -270,10 +296,11 @@ fn shown_event<'a>(run: &'a Run, slice: Option<&Slice>, index: usize, event: &'a
     serde_json::to_value(shown).unwrap_or(Value::Null)
 }
 
-fn shown_effect<'a>(run: &Run, effect: &'a Effect) -> ShownEffect<'a> {
+fn shown_effect<'a>(run: &Run, effect: &'a Effect, caption: Option<&'a String>) -> ShownEffect<'a> {
     let (w, k, e) = match &effect.deed {
         Deed::Send { fate, .. } => ("send", None, *fate),
         Deed::Mark { kind, .. } => ("mark", Some(&**kind), None),
+        Deed::Disk(call) if call.outcome == Err(DiskError::NotFound) => ("read", Some(call.operation.name()), None),
         Deed::Disk(call) if call.outcome.is_err() => ("error", Some(call.operation.name()), None),
         Deed::Disk(call) if call.is_durable_point() => ("sync", Some(call.operation.name()), None),
         Deed::Disk(call) if call.operation.is_change() => ("change", Some(call.operation.name()), None),
@@ -283,7 +310,11 @@ fn shown_effect<'a>(run: &Run, effect: &'a Effect) -> ShownEffect<'a> {
         Deed::Send { to, fate: None, met, .. } if !effect.taken_back => (*to, &**met),
         _ => (None, &[][..]),
     };
-    ShownEffect { t: effect.at, w, d: effect.words(run), k, e, r, h, x: effect.taken_back }
+    let (d, q) = match &effect.deed {
+        Deed::Send { .. } => (effect.deed.words(run), caption.map(String::as_str)),
+        _ => (caption.cloned().unwrap_or_else(|| effect.deed.words(run)), None),
+    };
+    ShownEffect { t: effect.at, w, d, k, e, r, h, q, x: effect.taken_back }
 }
 
 fn why_word(why: Because) -> &'static str {

@@ -2,7 +2,7 @@
 
 use crate::course::Course;
 use crate::model::{Deed, Effect, Event, Message, Process, Run, WAKE_UP, Window, WindowKind, index, is_hosted};
-use crate::{changes, touched};
+use crate::{changes, idle, operations, touched};
 use contract::plan::{Plan, ProcessPlan, RoleKind};
 use contract::timer::Alarm;
 use contract::{NodeId, Time};
@@ -67,6 +67,8 @@ pub(crate) fn along(course: &Course, scenario: &Scenario, registry: &Registry, d
     taken_back(&mut run);
     fates(&mut run);
     touched::tie(&mut run, world, &touched::touches(engine, drawn));
+    idle::mark(&mut run, world);
+    run.operations = operations::of(&run, world);
     run
 }
 
@@ -82,6 +84,7 @@ fn empty(verdict: scenario::Verdict, plan: &Plan, healed: Option<u64>, end: Time
         kinds: Vec::new(),
         events: Vec::new(),
         windows: Vec::new(),
+        operations: Vec::new(),
         healed,
         end: end.0,
         left_out: 0,
@@ -121,6 +124,7 @@ impl Taken {
             effects: Vec::new(),
             window: None,
             met: Vec::new(),
+            is_idle: false,
         };
         for note in happening.notes {
             self.note(&mut event, happening, note);

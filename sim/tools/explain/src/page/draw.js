@@ -35,17 +35,17 @@ function drawHeader(pen, made, ink) {
     const name = good ? "Nearest passing run" : DATA.failed ? "Failing run" : "The run";
     pen.fillText(name + (good ? "" : " (seed " + DATA.seed + ")"), pane.x + pane.lanesWidth + 12, HEADER - 14);
     made.lanes.forEach((process, lane) => {
-      const [node, ...rest] = DATA.processes[process].name.split("/");
+      const [node, ...rest] = made.isNarrow ? [SHORT.processes[process]] : DATA.processes[process].name.split("/");
       const x = laneX(made, pane, lane);
       pen.save();
-      pen.translate(x - 2, HEADER - 8);
-      pen.rotate(-Math.PI / 4.2);
+      pen.translate(made.isNarrow ? x : x - 2, HEADER - 8);
+      pen.rotate(-Math.PI / (made.isNarrow ? 2 : 4.2));
       pen.font = "12px " + ink.sans;
       pen.fillStyle = ink.muted;
       pen.fillText(node, 0, 0);
       pen.font = "600 12px " + ink.sans;
       pen.fillStyle = ink.text;
-      if (rest.length) pen.fillText(rest.join("/"), pen.measureText(node).width * 0.97 + 4, 0);
+      if (rest.length && rest[0] !== "main") pen.fillText(rest.join("/"), pen.measureText(node).width * 0.97 + 4, 0);
       pen.restore();
     });
   });
@@ -103,7 +103,7 @@ function drawWindows(pen, made, pane, ink, top, bottom) {
     const ends = Math.max(begins + 2, heightAt(made, window.to));
     const onset = pane.run.events[window.event];
     const near = pane.run.name === "failing" && onset.z > 0;
-    if (state.scope > 0 && !near && pane.run.name === "failing") return;
+    if (scope() > 0 && !near && pane.run.name === "failing") return;
     window.nodes.forEach((node) => {
       const lanes = made.lanes.filter((process) => DATA.processes[process].node === node).map((process) => made.laneOf.get(process));
       if (!lanes.length) return;
@@ -112,7 +112,7 @@ function drawWindows(pen, made, pane, ink, top, bottom) {
       if (ends < top || begins > bottom) return;
       const left = laneX(made, pane, lanes[0]) - made.laneWidth / 2 + 2 + nth * 4;
       const right = laneX(made, pane, lanes[lanes.length - 1]) + made.laneWidth / 2 - 2;
-      const colour = /crash|power|host_loss/.test(window.kind) ? ink.bad : ink.warn;
+      const colour = ink[faultTone(window)];
       pen.globalAlpha = near ? 0.13 : 0.07;
       pen.fillStyle = colour;
       pen.fillRect(left, begins, Math.max(4, right - left), ends - begins);
@@ -123,7 +123,7 @@ function drawWindows(pen, made, pane, ink, top, bottom) {
       const seen = Math.min(bottom, ends) - Math.max(top, begins);
       const name = faultName(window);
       pen.font = "600 10.5px " + ink.sans;
-      if (right - left > 14 && seen > pen.measureText(name).width + 12) {
+      if (right - left > (made.isNarrow ? 30 : 14) && seen > pen.measureText(name).width + 12) {
         pen.save();
         pen.translate(left + 9, Math.max(top, begins) + 6);
         pen.rotate(Math.PI / 2);
@@ -224,7 +224,7 @@ function drawEvents(pen, made, pane, ink, which, first, last) {
     if (!event) continue;
     drawSign(pen, made, ink, event, eventX(made, pane, event), row.y);
     if (made.row >= 8 && made.laneWidth >= 30) drawEffects(pen, made, ink, event, eventX(made, pane, event), row.y);
-    if (row.y - lastText >= 13) {
+    if (row.y - lastText >= made.lines * LINE - 1) {
       drawText(pen, made, pane, ink, event, row.y);
       lastText = row.y;
     }
@@ -282,59 +282,77 @@ function drawEffects(pen, made, ink, event, x, y) {
 
 /// Writes what happened, to the right of the lanes.
 function drawText(pen, made, pane, ink, event, y) {
-  const left = pane.x + pane.lanesWidth + 12;
-  const right = pane.x + pane.width - 14;
-  if (right - left < 60) return;
-  pen.save();
-  pen.beginPath();
-  pen.rect(left, y - 10, right - left, 20);
-  pen.clip();
-  pen.textBaseline = "middle";
-  let x = left;
-  const put = (text, font, colour) => {
-    if (x >= right) return;
-    pen.font = font;
-    pen.fillStyle = colour;
-    const words = fitted(pen, text, right - x);
-    pen.fillText(words, x, y);
-    x += words === text ? pen.measureText(text).width : right;
-  };
+  const left = pane.x + pane.lanesWidth + (made.isNarrow ? 0 : 12);
+  const room = pane.x + pane.width - (made.isNarrow ? 8 : 14) - left;
+  if (room < 60) return;
   const quiet = event.run.name === "failing" && event.run.evidence.length > 0 && event.z < NEAR.direct;
   const name = event.p === undefined ? placeOf(event) : SHORT.processes[event.p];
-  put(name + " ", (quiet ? "" : "600 ") + "12px " + ink.sans, event.z === NEAR.evidence ? ink.bad : quiet ? ink.muted : ink.text);
   const colour = { crash: ink.bad, halt: ink.bad, drop: ink.warn, strike: ink.warn, relief: ink.warn, boot: ink.good }[event.w];
-  put(brief(event), "12px " + ink.sans, colour || (quiet ? ink.muted : ink.text));
-  for (const [words, what, times] of effectWords(event)) {
-    put("  " + words + (times > 1 ? " ×" + times : ""), "11.5px " + ink.sans, what === "taken" ? ink.faint : { error: ink.bad, sync: ink.good, mark: ink.violet, change: ink.muted }[what]);
+  const members = pane.merged.get(event);
+  const inks = { taken: ink.faint, error: ink.bad, sync: ink.good, mark: ink.violet, change: ink.muted, send: ink.blue, print: ink.text };
+  const effect = ([words, what, times]) => ["  " + words + (times > 1 ? " ×" + times : ""), "11.5px ", inks[what]];
+  const pieces = [
+    [name + " ", (quiet ? "" : "600 ") + "12px ", event.z === NEAR.evidence ? ink.bad : quiet ? ink.muted : ink.text],
+    members ? [briefOfMerged(members), "italic 12px ", ink.faint] : [brief(event), "12px ", colour || (quiet ? ink.muted : ink.text)],
+    ...effectWords(event).map(effect),
+  ];
+  const parts = flowed(pen, pieces.map(([text, font, fill]) => ({ text, font: font + ink.sans, fill })), room, made.lines);
+  pen.textBaseline = "middle";
+  for (const part of parts) {
+    pen.font = part.font;
+    pen.fillStyle = part.fill;
+    pen.fillText(part.text, left + part.x, y + (part.line - parts.at(-1).line / 2) * LINE);
   }
-  pen.restore();
+}
+
+/// Breaks pieces of text into at most `lines` lines, and gives each part its place. An ellipsis ends what does not fit.
+function flowed(pen, pieces, room, lines) {
+  const parts = [];
+  let [x, line] = [0, 0];
+  for (const piece of pieces) {
+    pen.font = piece.font;
+    let rest = piece.text;
+    while (pen.measureText(rest).width > room - x) {
+      const fits = rest.slice(0, fittingLength(pen, rest, room - x - 12));
+      if (line === lines - 1) return [...parts, { ...piece, text: fits + "…", x, line }];
+      const space = fits.lastIndexOf(" ");
+      const end = space >= 0 ? space : x > 0 ? 0 : fits.length;
+      parts.push({ ...piece, text: rest.slice(0, end), x, line });
+      [rest, x, line] = [rest.slice(end).trimStart(), 0, line + 1];
+    }
+    parts.push({ ...piece, text: rest, x, line });
+    x += pen.measureText(rest).width;
+  }
+  return parts;
 }
 
 /// What a handler did, in a few words; consecutive repetitions are counted.
 function effectWords(event) {
   const all = [];
+  const add = (words, what) => {
+    if (all.at(-1)?.[0] === words) all.at(-1)[2] += 1;
+    else all.push([words, what, 1]);
+  };
   for (const effect of event.f || []) {
-    if (effect.w === "send" || effect.w === "read") continue;
-    const plain = effect.w === "mark" ? effect.k : effect.d;
-    const words = effect.x ? "not " + plain : plain;
-    const last = all[all.length - 1];
-    if (last && last[0] === words) last[2] += 1;
-    else all.push([words, effect.x ? "taken" : effect.w, 1]);
+    if ((effect.w === "send" && !effect.q) || effect.w === "read" || effect.k?.startsWith("system.")) continue;
+    const plain = effect.w === "mark" ? effect.k : effect.w === "send" ? "→ " + effect.q : effect.d;
+    add(effect.x ? "not " + plain : plain, effect.x ? "taken" : effect.w);
   }
-  // Errors come first, because the row may have no room for the rest.
-  return all.sort((a, b) => (b[1] === "error") - (a[1] === "error"));
+  for (const [line, isWarning] of event.l || []) add("“" + line + "”", isWarning ? "error" : "print");
+  // The row may have no room for more than what was searched for, errors and messages.
+  const weight = ([words, what]) => (state.search && matches(words.toLowerCase()) ? 3 : ({ error: 2, send: 1 }[what] ?? 0));
+  return all.sort((a, b) => weight(b) - weight(a));
 }
 
-/// The text, shortened with an ellipsis if it does not fit.
-function fitted(pen, text, room) {
-  if (pen.measureText(text).width <= room) return text;
+/// How many characters of the text fit.
+function fittingLength(pen, text, room) {
   let [low, high] = [0, text.length];
   while (low < high) {
     const middle = (low + high + 1) >> 1;
-    if (pen.measureText(text.slice(0, middle) + "…").width <= room) low = middle;
+    if (pen.measureText(text.slice(0, middle)).width <= room) low = middle;
     else high = middle - 1;
   }
-  return low > 2 ? text.slice(0, low) + "…" : "";
+  return low;
 }
 
 function drawTimes(pen, made, ink, first, last) {
@@ -347,7 +365,7 @@ function drawTimes(pen, made, ink, first, last) {
     lastText = row.y;
     pen.font = "11px " + ink.mono;
     pen.fillStyle = ink.faint;
-    pen.fillText(seconds(row.t), TIME_GUTTER - 12, row.y);
+    pen.fillText(made.isNarrow ? seconds(row.t).slice(0, -4).slice(0, 7) : seconds(row.t), made.gutter - (made.isNarrow ? 7 : 12), row.y);
   }
   pen.textAlign = "left";
 }

@@ -1,7 +1,8 @@
 // Computes the layout: rows for events, lanes for processes, arrows for messages.
 
-const TIME_GUTTER = 92;
-const LANE_MIN = 16;
+// Below this width, times are shorter, lanes closer, and the text of a row takes up to three lines.
+const NARROW = 640;
+const LINE = 14;
 const LANE_MAX = 64;
 const LONG_ARROW = 1200;
 
@@ -9,14 +10,17 @@ let layout = null;
 
 /// Lays out all shown runs on one scale, so that equal times are side by side.
 function makeLayout(width, shown = shownRuns(), row = state.row, scale = state.scale) {
+  const isNarrow = width < NARROW;
+  const [gutter, lines] = isNarrow ? [56, Math.max(1, Math.floor(row / 7))] : [92, 1];
+  row += (lines - 1) * (LINE - 1);
   const rows = mergedRows(shown);
   place(rows, row, scale);
   const height = rows.length ? rows[rows.length - 1].y + row : 0;
   const lanes = DATA.processes.map((_, process) => process).filter((process) => isShown(shown, process));
-  const paneWidth = Math.max(260, (width - TIME_GUTTER) / Math.max(1, shown.length));
-  const laneWidth = Math.max(LANE_MIN, Math.min(LANE_MAX, (paneWidth * 0.46 - 20) / Math.max(1, lanes.length)));
-  const panes = shown.map((it, index) => ({ ...it, x: TIME_GUTTER + index * paneWidth, width: paneWidth }));
-  const made = { rows, row, scale, height, lanes, laneWidth, panes, width, laneOf: new Map(lanes.map((process, lane) => [process, lane])) };
+  const paneWidth = (width - gutter) / Math.max(1, shown.length);
+  const laneWidth = Math.max(isNarrow ? 11 : 16, Math.min(LANE_MAX, (paneWidth * (isNarrow ? 0.2 : 0.46) - 20) / Math.max(1, lanes.length)));
+  const panes = shown.map((it, index) => ({ ...it, x: gutter + index * paneWidth, width: paneWidth }));
+  const made = { rows, row, lines, gutter, isNarrow, scale, height, lanes, laneWidth, panes, width, laneOf: new Map(lanes.map((process, lane) => [process, lane])) };
   panes.forEach((pane) => makePane(pane, made));
   return made;
 }
@@ -76,7 +80,7 @@ function makePane(pane, made) {
   pane.lanesWidth = 20 + made.lanes.length * made.laneWidth;
   pane.arrows = [];
   pane.events.forEach((event) => {
-    if (event.c === undefined || event.x === undefined) return;
+    if (event.c === undefined || event.x === undefined || pane.merged.has(event)) return;
     const from = made.laneOf.get(event.x);
     const to = made.laneOf.get(event.p);
     if (from === undefined || to === undefined) return;

@@ -1,6 +1,5 @@
 // The page: fills the head, handles pointer, keys and printing, and keeps the current view in the URL.
 
-const by = (id) => document.getElementById(id);
 let ink = palette();
 let pending = false;
 // Until the user touches the page, the selected event stays in view when the window is resized.
@@ -16,6 +15,7 @@ function refresh() {
 }
 
 function paint() {
+  if (state.tab !== "events") return;
   const started = performance.now();
   const scroll = by("scroll");
   const [width, height] = [scroll.clientWidth, scroll.clientHeight];
@@ -30,12 +30,13 @@ function paint() {
 /// Sizes the diagram to fill the window below the bar, so that both are visible at once.
 function fitStage() {
   if (matchMedia("(max-width: 1100px)").matches) return by("stage").style.removeProperty("height");
-  const above = by("bar").getBoundingClientRect().height;
+  const above = by("tabs-bar").offsetHeight + by("bar").offsetHeight;
   return by("stage").style.setProperty("height", Math.max(520, innerHeight - above - 1) + "px");
 }
 
 /// Recomputes the layout and keeps the middle of the view in place.
 function relayout(keep = true) {
+  if (state.tab !== "events") return;
   const started = performance.now();
   const scroll = by("scroll");
   const middle = layout && keep ? timeAt(scroll.scrollTop + scroll.clientHeight / 2) : null;
@@ -50,7 +51,7 @@ function relayout(keep = true) {
 }
 
 function shownCount(pane) {
-  const [shown, all] = [pane.events.length, pane.run.events.length].map((count) => count.toLocaleString("en"));
+  const [shown, all] = [pane.count, pane.run.events.length].map((count) => count.toLocaleString("en"));
   return shown === all ? all : shown + " of " + all;
 }
 
@@ -61,10 +62,48 @@ function timeAt(y) {
 
 function select(event, centre = true) {
   state.selected = event;
-  showDetails();
+  if (event && state.tab !== "events") showTab("events");
   if (event) reveal(event, centre);
+  showDetails();
   remember();
   refresh();
+}
+
+/// Selects an event from the upper half of the page.
+function jumpTo(event) {
+  select(event, "always");
+  by("tabs-bar").scrollIntoView();
+}
+
+/// Shows the diagram or a list, at the time of the selected event.
+function showTab(tab) {
+  state.tab = tab;
+  for (const id of ["bar", "diagram", "map", "legend"]) by(id).hidden = tab !== "events";
+  by("list").hidden = tab === "events";
+  controls();
+  fitStage();
+  if (tab === "events") {
+    relayout(false);
+    by("scroll").scrollTop = heightAt(layout, state.selected?.t ?? 0) - by("scroll").clientHeight / 2;
+  } else {
+    fillList();
+  }
+  showDetails();
+  remember();
+}
+
+function search(text) {
+  touched = true;
+  state.search = text.trim();
+  showTab(state.tab);
+}
+
+function change(key, value) {
+  state[key] = value;
+  controls();
+  relayout();
+  showDetails();
+  remember();
 }
 
 /// Makes an event visible: relaxes the filters if they hide it, and scrolls to it.
@@ -74,7 +113,8 @@ function reveal(event, centre) {
     if (event.run.name !== state.view && state.view !== "both") state.view = event.run.name;
     state.hiddenNodes.delete(nodeOf(event));
     if (event.k !== undefined) state.hiddenKinds.delete(event.run.kinds[event.k]);
-    if (event.z < state.scope) state.scope = NEAR.outside;
+    if (!passesFilters(event.run, event)) state.search = by("search").value = "";
+    if (event.z < scope()) state.scope = event.z;
     controls();
     relayout(false);
   }
@@ -125,7 +165,7 @@ function step(by_) {
 }
 
 function fillHead() {
-  by("verdict").textContent = DATA.blame?.label ?? DATA.verdict.replace("_", " ");
+  by("verdict").textContent = DATA.blame?.label ?? DATA.verdict.replace("_", " ").replace("vacuous", "inconclusive");
   by("verdict").classList.add(DATA.blame?.label || DATA.verdict === "vacuous" ? "warn" : DATA.failed ? "bad" : "good");
   by("title").textContent = DATA.title;
   by("sentence").textContent = DATA.sentence;
@@ -151,7 +191,7 @@ function spots() {
   const indent = (spot) => Math.min(...spot.code.filter(([, text]) => text.trim()).map(([, text]) => text.search(/\S/)));
   const one = (spot) => element("div", { class: "spot" },
     element("p", {}, element("code", {}, spot.file + ":" + spot.line), spot.function ? " in " + spot.function + " " : " ",
-      element("button", { class: "link", type: "button", onclick: () => select(RUNS.failing.events[spot.event], "always") }, "event " + RUNS.failing.events[spot.event].n)),
+      element("button", { class: "link", type: "button", onclick: () => jumpTo(RUNS.failing.events[spot.event]) }, "event " + RUNS.failing.events[spot.event].n)),
     element("p", {}, spot.why),
     element("pre", { class: "code" }, ...spot.code.map(line(spot, indent(spot)))));
   return [element("div", { class: "card look" }, element("h2", {}, "Look here first"), element("div", { class: "spots" }, ...DATA.spots.map(one)))];
@@ -170,9 +210,9 @@ function curve() {
     class: deciding?.n === number ? "here" : "",
     style: `flex: ${(points[index + 1]?.[0] ?? number + 1) - number}; --share: ${(100 * failed) / forks}%`,
     title: `after event ${number}, ${failed} of ${forks} forks fail`,
-    onclick: () => select(RUNS.failing.events.find((it) => it.n >= number), "always"),
+    onclick: () => jumpTo(RUNS.failing.events.find((it) => it.n >= number)),
   });
-  const link = deciding ? [element("button", { class: "link", type: "button", onclick: () => select(deciding, "always") }, "event " + deciding.n)] : [];
+  const link = deciding ? [element("button", { class: "link", type: "button", onclick: () => jumpTo(deciding) }, "event " + deciding.n)] : [];
   const axis = ["start", "chance to fail if the faults end here, 0 to 100 %", "event " + points.at(-1)[0]];
   return card(
     element("p", {}, element("b", {}, words[0]), " " + words[1] + " ", ...link),
@@ -185,7 +225,7 @@ function faults() {
   if (!DATA.faults.length) return [];
   const one = (fault) => {
     const event = RUNS.failing.events[fault.event];
-    return element("li", {}, fault.did + " ", element("button", { class: "link", type: "button", onclick: () => select(event, "always") }, "event " + event.n));
+    return element("li", {}, fault.did + " ", element("button", { class: "link", type: "button", onclick: () => jumpTo(event) }, "event " + event.n));
   };
   return [element("div", { class: "card" }, element("h2", {}, "What went wrong on the way"), element("ul", { class: "faults" }, ...DATA.faults.map(one)))];
 }
@@ -195,7 +235,7 @@ function tree() {
   if (!DATA.tree.length) return [];
   const part = (text, nth) => {
     const event = nth % 2 && RUNS.failing.events.find((event) => "event " + event.n === text);
-    return event ? element("button", { class: "link", type: "button", onclick: () => select(event, "always") }, text) : text;
+    return event ? element("button", { class: "link", type: "button", onclick: () => jumpTo(event) }, text) : text;
   };
   const line = (text) => element("span", { class: text.includes("│  ! ") ? "here" : "" }, ...(text + "\n").split(/(event \d+)/).map(part));
   return [element("div", { class: "card" }, element("h2", {}, "Supervision"), element("pre", { class: "code tree" }, ...DATA.tree.map(line)))];
@@ -211,7 +251,7 @@ function code() {
     element("summary", {}, nth ? "from " : "at ", element("code", {}, line.file + ":" + line.line), line.function ? " in " + line.function : ""), excerpt(line)));
   const site = (it) => {
     const event = RUNS.failing.events[it.event];
-    const show = element("button", { class: "link", type: "button", onclick: () => select(event, "always") }, "event " + event.n);
+    const show = element("button", { class: "link", type: "button", onclick: () => jumpTo(event) }, "event " + event.n);
     const changes = it.changes.length ? [element("p", { class: "changes" }, it.changes.join("  ·  "))] : [];
     return element("details", { class: "site" }, element("summary", {}, element("b", {}, placeOf(event)), ": " + it.deed + " ", show), ...callers(it), ...changes);
   };
@@ -219,7 +259,7 @@ function code() {
 }
 
 function comparison() {
-  if (!DATA.failed) return [];
+  if (!DATA.failed || !(DATA.passing || DATA.alone)) return [];
   if (!DATA.passing) return [element("div", { class: "card" }, element("h2", {}, "Nearest passing run"), element("p", {}, "None was found nearby: " + DATA.alone + "."))];
   const card = element("div", { class: "card" }, element("h2", {}, "Nearest passing run"), element("p", {}, "It is " + DATA.passing_is + "."));
   const it = DATA.difference;
@@ -231,6 +271,10 @@ function comparison() {
   return [card];
 }
 
+function hasTab(tab) {
+  return tab === "logs" || (tab === "operations" && DATA.operations.length > 0);
+}
+
 /// Updates the controls to match the state.
 function controls() {
   const count = (least) => RUNS.failing.events.filter((event) => event.z >= least).length.toLocaleString("en");
@@ -239,11 +283,16 @@ function controls() {
     if (small) button.append(element("small", {}, small));
     return button;
   }));
-  const change = (key) => (value) => { state[key] = value; controls(); relayout(); remember(); };
-  group("views", DATA.passing ? [["failing", "Failing"], ["both", "Side by side"], ["passing", "Passing"]] : [], state.view, change("view"));
+  const changes = (key) => (value) => change(key, value);
+  const found = (count) => state.search && count().toLocaleString("en");
+  const lists = Object.entries(LISTS).filter(([tab]) => hasTab(tab)).map(([tab, list]) => [tab, list.title, found(list.count)]);
+  group("tabs", [["events", "Events", found(() => RUNS.failing.events.filter(isFound).length)], ...lists], state.tab, showTab);
+  const views = [["failing", "Failing"], ["both", "Side by side"], ["passing", "Passing"]].filter(([view]) => view !== "both" || innerWidth >= NARROW);
+  group("views", DATA.passing ? views : [], state.view, changes("view"));
+  group("merges", RUNS.failing.events.some((event) => event.y) ? [[true, "Merge idle"]] : [], state.mergesIdle, () => change("mergesIdle", !state.mergesIdle));
   const scopes = [[NEAR.direct, "Direct causes", count(NEAR.direct)], [NEAR.before, "Causal cone", count(NEAR.before)], [NEAR.outside, "Everything", count(NEAR.outside)]];
-  group("scopes", RUNS.failing.evidence.length ? scopes : [], state.scope, change("scope"));
-  group("scales", [["even", "Even rows"], ["time", "True time"]], state.scale, change("scale"));
+  group("scopes", RUNS.failing.evidence.length && !state.search ? scopes : [], state.scope, changes("scope"));
+  group("scales", [["even", "Even rows"], ["time", "True time"]], state.scale, changes("scale"));
   group("zooms", [[1 / 1.35, "−"], [1.35, "+"]], null, zoom);
   const jumps = [];
   if (RUNS.failing.evidence.length) jumps.push(["evidence", "Evidence"]);
@@ -259,6 +308,7 @@ function controls() {
   const tally = (key) => RUNS.failing.events.reduce((sums, event) => sums.set(key(event), (sums.get(key(event)) || 0) + 1), new Map());
   checks("node-list", DATA.nodes, state.hiddenNodes, (_, index) => index, tally(nodeOf));
   const kinds = [...new Set([...DATA.failing.kinds, ...(DATA.passing ? DATA.passing.kinds : [])])].sort();
+  by("kind-menu").hidden = kinds.length < 2;
   checks("kind-list", kinds, state.hiddenKinds, (name) => name, tally((event) => (event.k === undefined ? "" : DATA.failing.kinds[event.k])));
 }
 
@@ -280,6 +330,10 @@ function fillLegend() {
 /// Keeps the view in the URL, so that a link shows the same.
 function remember() {
   const view = new URLSearchParams({ view: state.view, scope: state.scope, scale: state.scale });
+  if (state.tab !== "events") view.set("tab", state.tab);
+  if (state.search) view.set("search", state.search);
+  if (state.node !== null) view.set("node", DATA.nodes[state.node]);
+  if (!state.mergesIdle) view.set("idle", "all");
   if (state.selected) view.set("event", state.selected.run.name + "." + state.selected.n);
   try { history.replaceState(null, "", "#" + view); } catch { /* Not allowed in an embedded page. */ }
 }
@@ -290,6 +344,10 @@ function recall() {
   if (view.has("scope") && RUNS.failing.evidence.length) state.scope = Number(view.get("scope"));
   if (view.has("scale")) state.scale = view.get("scale") === "time" ? "time" : "even";
   if (view.has("row")) state.row = Math.max(2, Math.min(48, Number(view.get("row")) || 22));
+  if (hasTab(view.get("tab"))) state.tab = view.get("tab");
+  state.search = by("search").value = view.get("search")?.trim() ?? "";
+  if (DATA.nodes.includes(view.get("node"))) state.node = DATA.nodes.indexOf(view.get("node"));
+  state.mergesIdle = view.get("idle") !== "all";
   if (view.has("theme")) theme(view.get("theme"));
   const [name, number] = (view.get("event") || "").split(".");
   return RUNS[name] ? RUNS[name].events.find((event) => event.n === Number(number)) : undefined;
@@ -360,10 +418,16 @@ function listen() {
     const box = by("map").getBoundingClientRect();
     scroll.scrollTop = ((pointer.clientY - box.top) / box.height) * Math.max(box.height, layout.height) - scroll.clientHeight / 2;
   });
-  const keys = { ArrowDown: () => step(1), ArrowUp: () => step(-1), e: () => evidence(), d: difference, "+": () => zoom(1.35), "-": () => zoom(1 / 1.35), Escape: () => select(null),
+  let typing;
+  by("search").addEventListener("input", () => {
+    clearTimeout(typing);
+    typing = setTimeout(() => search(by("search").value), 150);
+  });
+  const keys = { "/": () => by("search").select(), ArrowDown: () => step(1), ArrowUp: () => step(-1), e: () => evidence(), d: difference, "+": () => zoom(1.35), "-": () => zoom(1 / 1.35), Escape: () => select(null),
     c: () => state.selected && state.selected.c !== undefined && select(state.selected.run.events[state.selected.c]) };
   document.addEventListener("keydown", (key) => {
-    if (key.defaultPrevented || key.ctrlKey || key.metaKey || key.altKey || /^(INPUT|SUMMARY|BUTTON)$/.test(document.activeElement.tagName)) return;
+    if (key.defaultPrevented || key.ctrlKey || key.metaKey || key.altKey || /^(INPUT|SELECT)$/.test(document.activeElement.tagName)) return;
+    if (key.key !== "/" && (state.tab !== "events" || /^(SUMMARY|BUTTON)$/.test(document.activeElement.tagName))) return;
     if (keys[key.key]) { key.preventDefault(); keys[key.key](); }
   });
   by("copy").onclick = async () => {
@@ -388,15 +452,13 @@ function start() {
   const wanted = recall() || (DATA.verdict === "not_converged" && RUNS.failing.events[DATA.curve?.event]);
   fillHead();
   fillStory();
-  controls();
   fillLegend();
-  fitStage();
-  relayout(false);
+  state.selected = wanted || RUNS.failing.events[RUNS.failing.evidence.at(-1)] || null;
+  // Revealing the selected event would clear a search that does not match it.
+  touched = Boolean(state.search);
+  showTab(state.tab);
   listen();
-  showDetails();
-  if (wanted) select(wanted, "always");
-  else evidence();
-  document.documentElement.dataset.ready = String(layout.rows.length);
+  document.documentElement.dataset.ready = String(layout?.rows.length ?? 0);
 }
 
 start();

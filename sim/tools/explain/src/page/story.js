@@ -1,6 +1,6 @@
 // The story beside a sequence diagram. Each row draws its own part of the lanes, so the two always line up.
 
-/* global DATA, RUNS, element, select, seconds */
+/* global DATA, RUNS, element, jumpTo, seconds */
 /* exported fillStory */
 
 const STORY_LANE = { margin: 24, least: 22, most: 96, share: 0.26 };
@@ -131,10 +131,6 @@ function storySource(place) {
 function storyDetails(step, event) {
   const list = (heading, items) => (items.length ? [element("h3", {}, heading), element("ul", {}, ...items)] : []);
   const action = (it, nth) => element("li", { class: it.is_trouble ? "trouble" : "" }, it.text + " ", element("span", { class: "did" }, step.places[nth] ?? ""));
-  const showInRun = () => {
-    select(event, "always");
-    document.getElementById("bar").scrollIntoView();
-  };
   return [
     element("h2", {}, (step.who + " " + step.what).trim()),
     element("span", { class: "when" }, `event ${event.n} at ${seconds(event.t)}`),
@@ -142,6 +138,6 @@ function storyDetails(step, event) {
     ...list("Did", step.actions.map(action)),
     ...(step.place ? storySource(step.place) : []),
     ...(step.state ? [element("h3", {}, "State afterwards"), element("pre", { class: "actor" }, step.state)] : []),
-    element("button", { type: "button", onclick: showInRun }, "Show in the whole run"),
+    element("button", { type: "button", onclick: () => jumpTo(event) }, "Show in the whole run"),
   ];
 }

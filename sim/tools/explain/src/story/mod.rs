@@ -5,6 +5,7 @@
 //! `words` and `program` phrase them, and `screen` lays them out.
 //! [`text`] has the rest of a [`Report`].
 
+mod captions;
 mod case;
 mod conversations;
 mod details;
@@ -24,6 +25,7 @@ mod watch;
 mod watched;
 mod words;
 
+pub(crate) use captions::Caption;
 pub use details::{look, places, text, text_around};
 pub use trail::SHOWN;
 pub use transcript::{Divergence, Transcript};
@@ -262,6 +264,11 @@ impl Story {
             "ranked": self.ranked.iter().map(|event| run.events[*event].number).collect::<Vec<_>>(),
             "since": self.since.as_ref().map(|(commit, divergence)| json!({"commit": commit, "divergence": divergence})),
         })
+    }
+
+    /// A caption for each event; none if the run passed.
+    pub(crate) fn captions(&self, report: &Report) -> Vec<Caption> {
+        captions::of(&self.case(report))
     }
 
     /// The story with states and source code. Events are referenced by their index.

@@ -1,7 +1,8 @@
 //! Reports: the data is complete, the causal slice is closed under causes, and a browser shows the page without errors.
 
-#![allow(clippy::disallowed_methods)] // tests read golden files and start a browser
+#![allow(clippy::disallowed_methods)] // tests read golden files
 
+use crate::browser::{Browser, WIDE};
 use crate::fixture::{Folder, command, registry};
 use explain::model::{Deed, Run};
 use explain::{Near, Report, Story, difference, page, perfetto, story};
@@ -11,7 +12,6 @@ use scenario::run::Keep;
 use serde_json::Value;
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
-use std::process::Command;
 
 /// A teller that acknowledges before it syncs, with one power loss.
 const TINY: &str = r#"
@@ -327,81 +327,34 @@ fn the_command_writes_what_it_is_asked_for_and_ends_as_the_run() {
     assert!(nowhere.exit == Exit::Infrastructure && nowhere.err.contains("name another file"), "{}", nowhere.err);
 }
 
-/// The result of opening a page in a browser: the root element, and the console's messages.
-struct Visit {
-    root: String,
-    console: Vec<String>,
-}
-
-/// The name of a Chromium, if one is installed.
-fn browser() -> Option<&'static str> {
-    let names = ["chromium", "chromium-browser", "google-chrome"];
-    names.into_iter().find(|name| Command::new(name).arg("--version").output().is_ok_and(|it| it.status.success()))
-}
-
-/// Chromium does not start as root unless its sandbox is off.
-fn is_root() -> bool {
-    Command::new("id").arg("-u").output().is_ok_and(|it| it.stdout == b"0\n")
-}
-
-fn visit(browser: &str, folder: &Folder, page: &str, view: &str, picture: &str) -> Visit {
-    let picture = folder.path(picture);
-    let run = |more: &[&str]| {
-        let profile = format!("--user-data-dir={}", folder.path("profile"));
-        let quiet = ["--headless", "--disable-gpu", "--disable-quic", "--no-first-run"];
-        let offline = ["--disable-background-networking", "--disable-component-update", "--disable-sync"];
-        // A page that freezes runs into this limit.
-        let mut command = Command::new("timeout");
-        command.args(["--signal=KILL", "120", browser]);
-        command.args(quiet).args(offline).arg(profile).args(["--hide-scrollbars", "--window-size=1600,1100"]);
-        command.args(is_root().then_some("--no-sandbox"));
-        command.args(["--enable-logging=stderr", "--v=0", "--virtual-time-budget=1500"]).args(more);
-        command.arg(format!("file://{page}#{view}"));
-        // On an overloaded machine, a headless browser sometimes sits idle for ever.
-        let mut attempts = (0..3).map(|_| command.output().expect("the browser starts"));
-        attempts.find(|output| output.status.success()).expect("the browser finishes")
-    };
-    let dom = run(&[&format!("--screenshot={picture}"), "--dump-dom"]);
-    let html = String::from_utf8_lossy(&dom.stdout);
-    let root = html.split("<html").nth(1).and_then(|rest| rest.split('>').next()).unwrap_or_default().to_owned();
-    let said = String::from_utf8_lossy(&dom.stderr);
-    let console = said.lines().filter(|line| line.contains("CONSOLE")).map(str::to_owned).collect();
-    let size = std::fs::metadata(&picture).map_or(0, |it| it.len());
-    assert!(size > 20_000, "the picture of {view} shows something: {size} bytes");
-    Visit { root, console }
-}
-
-/// A script that clicks the first step, and writes what the page then shows into the attributes of its root.
-const CLICK: &str = r##"<script>
-const steps = [...document.querySelectorAll("#story-steps li")];
+/// Clicks a step, and answers with what the page then shows.
+const CLICK: &str = r##"
+const steps = all("#story-steps li");
 steps.find((step) => step.textContent.includes("hears")).click();
-const details = document.getElementById("story-details");
-const names = [...document.querySelectorAll("#story-lanes text")].map((name) => name.textContent);
-Object.assign(document.documentElement.dataset, {
+const isProcess = (name) => DATA.processes.some((it) => it.name === name || it.name === name + "/main");
+return {
   steps: steps.length,
-  below: Math.ceil(steps.at(-1).getBoundingClientRect().bottom - innerHeight),
-  names: names.filter((name) => DATA.processes.some((it) => it.name === name || it.name === name + "/main")).length - names.length,
-  code: details.querySelectorAll("pre .here").length,
-  state: details.querySelectorAll("pre.actor").length,
-  arrows: document.querySelectorAll("#story-steps .arrow").length,
-});
-</script></body>"##;
+  fits: steps.at(-1).getBoundingClientRect().bottom <= innerHeight,
+  names: texts("#story-lanes text").every(isProcess),
+  code: all("#story-details pre .here").length,
+  state: all("#story-details pre.actor").length,
+  arrows: all("#story-steps .arrow").length,
+};"##;
+
+/// Writes the page with its story, and returns its path.
+fn page_with_story(folder: &Folder, report: &Report) -> String {
+    let scenario = Scenario::load(&folder.path("scenario.toml"), &registry()).unwrap_or_else(|why| panic!("{why}"));
+    let drawn = scenario.draw(report.failing.verdict.seed, Keep::ALL.trace, true).unwrap();
+    folder.write("report.html", &page::html_with_story(report, &Story::new(report, &scenario, &registry(), &drawn)))
+}
 
 #[test]
 fn the_first_screen_has_the_story_and_a_click_shows_state_and_source() {
-    let Some(browser) = browser() else {
-        return skip::because("no chromium, chromium-browser or google-chrome is in the path; run `make tools`");
-    };
+    let Some(browser) = Browser::find() else { return };
     let (folder, report) = report("explain-story", TINY);
-    let scenario = Scenario::load(&folder.path("scenario.toml"), &registry()).unwrap_or_else(|why| panic!("{why}"));
-    let drawn = scenario.draw(report.failing.verdict.seed, Keep::ALL.trace, true).unwrap();
-    let html = page::html_with_story(&report, &Story::new(&report, &scenario, &registry(), &drawn));
-    let seen = visit(browser, &folder, &folder.write("report.html", &html.replace("</body>", CLICK)), "", "story.png");
-    assert!(seen.console.is_empty(), "{:?}", seen.console);
-    let [steps, below, names, code, state, arrows] =
-        ["steps", "below", "names", "code", "state", "arrows"].map(|name| number(&seen.root, name) as i64);
-    assert!(steps >= 5 && arrows >= 3 && below <= 0, "{}", seen.root);
-    assert_eq!([names, code, state], [0, 1, 1], "{}", seen.root);
+    let seen = browser.ask(&page_with_story(&folder, &report), "", WIDE, CLICK);
+    assert!(seen["steps"].as_u64() >= Some(5) && seen["arrows"].as_u64() >= Some(3), "{seen}");
+    assert!(seen["fits"] == true && seen["names"] == true && seen["code"] == 1 && seen["state"] == 1, "{seen}");
 }
 
 #[test]
@@ -417,36 +370,30 @@ fn the_step_that_sent_the_last_message_is_ranked_beside_the_failure() {
     assert_eq!(story["ranked"].as_array().unwrap()[..2], [failure.number, sender.number]);
 }
 
-fn number(root: &str, name: &str) -> f64 {
-    let value = root.split(&format!("data-{name}=\"")).nth(1).and_then(|rest| rest.split('"').next());
-    value.and_then(|value| value.parse().ok()).unwrap_or_else(|| panic!("the page says no {name}: {root}"))
-}
-
 #[test]
 fn a_browser_opens_the_page_at_twenty_and_at_twenty_thousand_events_without_complaint() {
-    let Some(browser) = browser() else {
-        return skip::because("no chromium, chromium-browser or google-chrome is in the path; run `make tools`");
-    };
-    let views = ["", "view=failing&scope=0&theme=dark", "view=failing&scope=0&scale=time"];
+    let Some(browser) = Browser::find() else { return };
+    let views = ["", "scope=0&theme=dark", "view=both&scope=0&scale=time"];
     let sizes = [("explain-small", TINY.to_owned(), 15, &views[..]), ("explain-large", large(), 20_000, &views[..2])];
+    let script = r#"
+        const rows = layout.rows.length, runs = layout.panes.length;
+        await click("Logs");
+        return { rows, runs, lines: all(".logs li").length, ...document.documentElement.dataset };"#;
     for (test, text, least, views) in sizes {
         let (folder, report) = report(test, &text);
-        let events = report.failing.events.len();
+        let events = report.failing.events.len() as u64;
         assert!(events >= least, "{test} has {events} events");
         let page = folder.write("report.html", &page::html(&report));
         for (nth, view) in views.iter().enumerate() {
-            let seen = visit(browser, &folder, &page, view, &format!("{nth}.png"));
-            assert!(seen.console.is_empty(), "{view}: {:?}", seen.console);
-            let rows = number(&seen.root, "ready");
-            assert!(
-                rows > 0.0 && (!view.contains("scope=0") || rows as usize >= events),
-                "{rows} rows of {events} events"
-            );
-            let (lays, draws) = (number(&seen.root, "layout-ms"), number(&seen.root, "draw-ms"));
-            println!("{test} {view}: {rows} rows, laid out in {lays} ms, drawn in {draws} ms");
+            let seen = browser.ask(&page, view, WIDE, script);
+            let rows = seen["rows"].as_u64().unwrap();
+            assert!(rows > 0 && (!view.contains("scope=0") || rows >= events), "{rows} rows of {events} events");
+            assert_eq!(seen["runs"], if view.contains("both") { 2 } else { 1 });
+            assert!((3..=500).contains(&seen["lines"].as_u64().unwrap()), "a log is shown in pages: {seen}");
+            println!("{test} {view}: {seen}");
             if let Some(gallery) = std::env::var_os("STORMPROOF_GALLERY") {
                 let to = Path::new(&gallery).join(format!("{test}-{nth}.png"));
-                std::fs::copy(folder.path(&format!("{nth}.png")), to).expect("the gallery is a folder");
+                std::fs::copy(format!("{page}.png"), to).expect("the gallery is a folder");
             }
         }
     }

@@ -4,6 +4,7 @@
 #![allow(clippy::unwrap_used)]
 
 mod amounts;
+mod browser;
 mod changed;
 mod commands;
 mod compare;

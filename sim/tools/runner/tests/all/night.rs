@@ -1,9 +1,11 @@
 //! A night's sweeps: what they must reach, their page, and the issues that they become.
 
+use crate::browser::{Browser, WIDE};
 use crate::fixture::{Folder, PASSING, Printed, command, planted, registry};
 use contract::Observed;
 use oracles::{DynOracle, OracleKind, Violation};
 use runner::{Exit, Registry};
+use serde_json::json;
 use std::fs::{read_to_string, remove_file};
 use triage::{Action, Night, State, Tracker};
 
@@ -92,6 +94,27 @@ fn the_page_has_one_night_for_each_sweep_however_often_it_was_resumed() {
         let page = read_to_string(folder.path("out/index.html")).unwrap();
         assert_eq!((page.matches("\"began\"").count(), page.matches("<script>").count()), (nights, 1));
     }
+}
+
+#[test]
+fn the_page_calls_a_check_passed_only_where_the_sweep_was_conclusive() {
+    let Some(browser) = Browser::find() else { return };
+    let folder = Folder::new("checks");
+    let green = folder.write("green.toml", &format!("{PASSING}reached = 'system.exit'"));
+    let vacuous = folder.write("vacuous.toml", &format!("{PASSING}reached = 'never.stated'"));
+    let sweep = command(&registry(), &["sweep", &green, &vacuous, "--seeds", "0..30", "--out", &folder.path("out")]);
+    assert_eq!(sweep.exit, Exit::Vacuous);
+    let script =
+        r##"return all("#checks tr").slice(1).map((row) => [0, 1, 3].map((at) => row.cells[at].textContent));"##;
+    let expected = json!([
+        ["untested", "reaches never.stated", vacuous],
+        ["inconclusive", "answered", vacuous],
+        ["inconclusive", "promise", vacuous],
+        ["passed", "answered", green],
+        ["passed", "promise", green],
+        ["passed", "reaches system.exit", green],
+    ]);
+    assert_eq!(browser.ask(&folder.path("out/index.html"), "", WIDE, script), expected);
 }
 
 #[test]

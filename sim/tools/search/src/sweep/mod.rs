@@ -12,6 +12,7 @@
 
 mod amounts;
 pub mod changed;
+mod checks;
 mod demanded;
 pub(crate) mod digest;
 pub(crate) mod error;

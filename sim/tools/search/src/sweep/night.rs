@@ -1,9 +1,11 @@
 //! The summaries of a finished sweep: `summary.json` for programs, `index.html` for people, and a line in
 //! `nights.jsonl`, which the next sweep in that folder continues.
 
+use super::checks;
 use super::digest::{Detail, Digest};
 use super::files;
 use super::journal::{self, INDEX, SUMMARY};
+use super::nodes;
 use super::tally::Tally;
 use explain::page::tables;
 use scenario::Blame;
@@ -40,9 +42,24 @@ pub fn write_summary(folder: &Path, mut summary: Value, tallies: &[Tally], kept:
     let blames = [Blame::Simulator, Blame::Limit, Blame::Machine]
         .map(|blame| (blame.word(), json!({ "label": blame.label(), "culprit": blame.culprit() })));
     let blames = Value::from_iter(blames);
-    let data = json!({ "summary": summary, "nights": nights, "speeds": speeds, "notices": notices, "blames": blames });
+    let data = json!({
+        "summary": summary, "nights": nights, "speeds": speeds, "notices": notices, "blames": blames,
+        "checks": checks::of(tallies), "facts": first_facts(tallies), "nodes": nodes_by_folder(folder, &summary["kept"]),
+    });
     files::replace(&folder.join(INDEX), &tables(PAGE, &data))?;
     files::replace(&folder.join(SUMMARY), &format!("{summary}\n"))
+}
+
+/// For each signature, the first fact of its first run.
+fn first_facts(tallies: &[Tally]) -> BTreeMap<&str, Option<&String>> {
+    let failures = tallies.iter().rev().filter(|tally| !tally.is_negative()).flat_map(Tally::failures);
+    failures.map(|(signature, group)| (signature, group.first.facts.first())).collect()
+}
+
+/// For the folder of each kept failure, the nodes whose logs it has.
+fn nodes_by_folder<'k>(out: &Path, kept: &'k Value) -> BTreeMap<&'k str, Vec<String>> {
+    let folders = kept.as_array().into_iter().flatten().filter_map(|failure| failure["folder"].as_str());
+    folders.map(|folder| (folder, nodes::names(&out.join(folder)))).collect()
 }
 
 /// The summaries of earlier sweeps, oldest first.

@@ -86,14 +86,14 @@ pub struct Tally {
     /// In how many runs each kind of fact was seen.
     pub reached: BTreeMap<Name, u64>,
     /// The facts that the scenario demands, and those that it normally reaches.
-    demanded: Vec<String>,
+    pub(super) demanded: Vec<String>,
     usual: BTreeMap<String, Share>,
     pub(super) amounts: Amounts,
     pub(super) notices: Notices,
     pub(super) tested: Tested,
     /// For each oracle, the passed runs in which it had nothing to check.
-    idle: BTreeMap<Name, u64>,
-    undecided: BTreeMap<Name, Undecided>,
+    pub(super) idle: BTreeMap<Name, u64>,
+    pub(super) undecided: BTreeMap<Name, Undecided>,
     requested_faults: BTreeSet<FaultKind>,
     actions: BTreeSet<Procedure>,
     triggers: BTreeSet<String>,
@@ -154,7 +154,7 @@ impl Group {
 
 /// The passed runs in which one oracle left facts undecided. Any of them may hide a failure.
 #[derive(Clone, Debug)]
-struct Undecided {
+pub(super) struct Undecided {
     runs: u64,
     first_seed: u64,
 }

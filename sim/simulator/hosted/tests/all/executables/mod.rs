@@ -11,6 +11,7 @@ mod locks;
 mod loops;
 mod messages;
 mod overlay;
+mod pages;
 mod races;
 mod saved;
 mod servers;

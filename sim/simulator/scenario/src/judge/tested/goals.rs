@@ -32,6 +32,11 @@ enum State {
 }
 
 impl Tested {
+    /// The message of each assertion that must hold or be reached once, and whether it was.
+    pub fn goals(&self) -> impl Iterator<Item = (&str, bool)> {
+        self.goals.all.iter().map(|(message, goal)| (&**message, goal.state == State::Met))
+    }
+
     /// Adds the goals of a history in a file.
     pub fn follow_goals(&mut self, history: &[Observed]) {
         for seen in history {

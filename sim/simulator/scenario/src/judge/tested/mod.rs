@@ -155,6 +155,11 @@ impl Tested {
         self.risk.to_json()
     }
 
+    /// Each oracle that took part, with the number of its promises and of those that were tested.
+    pub fn oracles(&self) -> impl Iterator<Item = (&str, usize, usize)> {
+        self.oracles.iter().map(|(oracle, count)| (&**oracle, count.promised, count.tested))
+    }
+
     /// The two numbers of each oracle, for the key `tested`.
     pub fn to_json(&self) -> Value {
         let numbers = |count: &Count| json!({ "promised": count.promised, "tested": count.tested });
