@@ -69,7 +69,7 @@ impl Oracle for Agreement {
             "index {index} of {log} was committed as {} by process {} and as {name} by process {} at {}",
             first.name, first.replica.0, seen.process.0, seen.at
         );
-        Err(Self::broken("Q1", shape, facts).seen_in(&[first.event]))
+        Err(Self::broken("Q1", shape, facts).about("index", index).seen_in(&[first.event]))
     }
 
     fn promises(&self) -> Option<Promises> {

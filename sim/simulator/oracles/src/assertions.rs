@@ -2,7 +2,7 @@
 
 use component::Oracle;
 use component::oracle::{OracleKind, Violation};
-use contract::Observed;
+use contract::{Observed, Value};
 
 /// A number with this many digits is taken for an id, and stays out of a signature.
 const ID_DIGITS: usize = 3;
@@ -35,7 +35,8 @@ impl Oracle for Assertions {
         let place = seen.mark.text("place").map(|place| format!(" at {place}")).unwrap_or_default();
         let details = seen.mark.text("details").map(|details| format!(": {details}")).unwrap_or_default();
         let facts = format!("the assertion {message:?} of process {} is false{place}{details}", seen.process.0);
-        Err(Self::broken("ALWAYS", &without_ids(seen.mark.text("shape").unwrap_or(&message)), facts))
+        let violation = Self::broken("ALWAYS", &without_ids(seen.mark.text("shape").unwrap_or(&message)), facts);
+        Err(violation.about("id", Value::from_iter(ids_in(&message).chain(ids_in(&details)))))
     }
 
     fn counts(&self, fact: &Assertion) -> bool {
@@ -46,6 +47,12 @@ impl Oracle for Assertions {
 /// The oracle, for a runner that adds it to those of a scenario.
 pub fn assertions() -> OracleKind {
     component::oracle::<Assertions>()
+}
+
+/// The words of a program's own text that have an id.
+fn ids_in(text: &str) -> impl Iterator<Item = &str> {
+    let words = text.split(|c: char| !c.is_alphanumeric() && !matches!(c, '-' | '_'));
+    words.filter(|word| word.split(|c: char| !c.is_ascii_digit()).any(|digits| digits.len() >= ID_DIGITS))
 }
 
 fn without_ids(message: &str) -> String {

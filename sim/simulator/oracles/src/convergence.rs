@@ -102,6 +102,11 @@ impl Oracle for Convergence {
         (!waits.is_empty()).then(|| format!("waiting: {}", waits.join("; ")))
     }
 
+    fn awaited(&self) -> Option<(&'static str, Value)> {
+        let (id, _) = self.operations.open().find(|(_, operation)| !self.excused.contains(&operation.client))?;
+        Some(("id", id.into()))
+    }
+
     fn is_waiting(&self) -> bool {
         let counts = |client: &ProcessId| !self.excused.contains(client);
         self.clients.is_empty()

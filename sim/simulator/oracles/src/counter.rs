@@ -126,7 +126,10 @@ impl Read {
         let facts = format!("counter {key} was read as {}, and its additions allow {low} to {high}", self.value);
         // Lost additions can only explain a value that some of the attempted ones reach.
         let loss = (self.attempted.negative..=self.attempted.positive).contains(&self.value);
-        Err(Violation { loss, ..Counter::broken(invariant, shape, facts).seen_in(&self.events) })
+        Err(Violation {
+            loss,
+            ..Counter::broken(invariant, shape, facts).about("key", key.clone()).seen_in(&self.events)
+        })
     }
 }
 

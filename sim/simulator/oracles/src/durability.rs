@@ -54,7 +54,7 @@ impl Log {
         if index < self.trimmed {
             let facts =
                 format!("index {index} of {name} was acknowledged, and the log was trimmed to {}", self.trimmed);
-            return Err(broken("entry acknowledged after it was trimmed", facts));
+            return Err(broken("entry acknowledged after it was trimmed", facts).about("index", index));
         }
         let new = Acked { digest: digest.clone(), at: seen.at, event: seen.event, promise: Promise::new(seen.at) };
         let first = self.acked.entry(index).or_insert(new);
@@ -62,7 +62,7 @@ impl Log {
             return Ok(());
         }
         let facts = format!("index {index} of {name} was acknowledged as {} and as {digest}", first.digest);
-        Err(broken("index acknowledged for two entries", facts).seen_in(&[first.event]))
+        Err(broken("index acknowledged for two entries", facts).about("index", index).seen_in(&[first.event]))
     }
 
     /// Compares the entries that a read returned with the acknowledged ones in the range that it `asked` for.
@@ -102,7 +102,7 @@ impl Log {
                 )
                 .of_loss(),
             };
-            return Err(violation.seen_in(&[acked.event]));
+            return Err(violation.about("index", index).seen_in(&[acked.event]));
         }
         Ok(())
     }

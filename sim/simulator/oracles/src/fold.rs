@@ -66,7 +66,7 @@ impl Oracle for Fold {
                 "process {} had applied LSN {before} to {machine} and stated LSN {lsn} at {} without loading a state",
                 seen.process.0, seen.at
             );
-            return Err(Self::broken("R1", "state went back", facts).seen_in(&[event]));
+            return Err(Self::broken("R1", "state went back", facts).about("lsn", before).seen_in(&[event]));
         }
         let new = State {
             digest: digest.clone(),
@@ -89,7 +89,7 @@ impl Oracle for Fold {
             "{machine} at LSN {lsn} is {} to process {} (incarnation {}) and {digest} to process {} (incarnation {})",
             first.digest, first.by.0, first.incarnation, seen.process.0, seen.incarnation
         );
-        Err(Self::broken("R1", shape, facts).seen_in(&[first.event]))
+        Err(Self::broken("R1", shape, facts).about("lsn", lsn).seen_in(&[first.event]))
     }
 
     fn ended(&mut self, process: ProcessId) {

@@ -38,7 +38,7 @@ impl Oracle for Leadership {
             "epoch {epoch} of {group} was won by process {} and by process {} at {}",
             first.0, seen.process.0, seen.at
         );
-        Err(Self::broken("Q2", shape, facts).seen_in(&[event]))
+        Err(Self::broken("Q2", shape, facts).about("epoch", epoch).seen_in(&[event]))
     }
 
     fn promises(&self) -> Option<Promises> {

@@ -78,15 +78,21 @@ impl Lock {
                 return Ok(());
             }
             let facts = format!("token {token} of {name} was granted to {known} and again to {holder}");
-            return Err(MutualExclusion::broken("C2", "fencing token granted twice", facts).seen_in(&[*event]));
+            return Err(MutualExclusion::broken("C2", "fencing token granted twice", facts)
+                .about("token", token)
+                .seen_in(&[*event]));
         }
         if let Some((other, held)) = self.held.iter().find(|(_, held)| held.hard || new.hard) {
             let facts = format!("{name} was acquired by {holder} while {} held it", self.grants[other].holder);
-            return Err(MutualExclusion::broken("L1", "two holders of a hard lock", facts).seen_in(&[held.event]));
+            return Err(MutualExclusion::broken("L1", "two holders of a hard lock", facts)
+                .about("token", *other)
+                .seen_in(&[held.event]));
         }
         if let Some((newer, Grant { event, .. })) = self.grants.range(token..).next_back().filter(|_| new.hard) {
             let facts = format!("{holder} holds {name} by token {token}, after token {newer}");
-            return Err(MutualExclusion::broken("L1", "older grant of a hard lock acted on", facts).seen_in(&[*event]));
+            return Err(MutualExclusion::broken("L1", "older grant of a hard lock acted on", facts)
+                .about("token", token)
+                .seen_in(&[*event]));
         }
         self.grants.insert(token, Grant { holder, event: new.event });
         self.held.insert(token, new);
@@ -101,7 +107,7 @@ impl MutualExclusion {
         let granted = |lock: &String| self.locks.get(lock).is_some_and(|lock| lock.grants.contains_key(&token));
         if let Some(lock) = lock.filter(|lock| !granted(lock)) {
             let facts = format!("{name} took a write with token {token} of {lock}, which nobody acquired");
-            return Err(Self::broken("C2", "write with a token that nobody was granted", facts));
+            return Err(Self::broken("C2", "write with a token that nobody was granted", facts).about("token", token));
         }
         let Write { token: highest, event } =
             self.resources.insert(name.to_owned(), Write { token, event: seen.event }).unwrap_or_default();
@@ -109,7 +115,7 @@ impl MutualExclusion {
             return Ok(());
         }
         let facts = format!("{name} took a write with token {token} at {} after one with token {highest}", seen.at);
-        Err(Self::broken("C2", "write with an overtaken fencing token", facts).seen_in(&[event]))
+        Err(Self::broken("C2", "write with an overtaken fencing token", facts).about("token", token).seen_in(&[event]))
     }
 }
 

@@ -1,7 +1,7 @@
 //! A set of oracles that check one run together.
 
 use component::oracle::{DynOracle, OracleKind, Report, Violation};
-use contract::{Mark, Observed, ProcessId, Time};
+use contract::{Mark, Observed, ProcessId, Time, Value};
 use std::fmt;
 
 /// The kind of the fact with which the simulator tells oracles that all faults have ended.
@@ -86,6 +86,11 @@ impl Panel {
     pub fn pending(&self) -> Vec<(&'static str, String)> {
         let named = self.oracles.iter().map(|oracle| (oracle.name(), oracle.pending()));
         named.filter_map(|(name, sentence)| Some((name, sentence?))).collect()
+    }
+
+    /// The subject of what the first oracle in [`Panel::pending`] waits for, if it names one.
+    pub fn awaited(&self) -> Option<(&'static str, Value)> {
+        self.oracles.iter().find(|oracle| oracle.pending().is_some())?.awaited()
     }
 
     /// Whether any oracle still waits for something.

@@ -54,7 +54,7 @@ impl Stream {
                 let next = known.next;
                 let facts =
                     format!("{consumer} asked for {name} from LSN {from}, and LSN {next} was not delivered to it");
-                Err(broken("subscribed past what was not delivered", facts).seen_in(&[known.event]))
+                Err(broken("subscribed past what was not delivered", facts).about("lsn", next).seen_in(&[known.event]))
             }
             _ => Ok(()),
         }
@@ -63,7 +63,7 @@ impl Stream {
     fn delivered(&mut self, name: &str, consumer: &str, lsn: u64, seen: &Observed) -> Result<(), Violation> {
         if !self.published.is_empty() && !self.published.contains_key(&lsn) {
             let facts = format!("LSN {lsn} of {name} was delivered to {consumer}, and nobody published it");
-            return Err(broken("delivered before it was published", facts));
+            return Err(broken("delivered before it was published", facts).about("lsn", lsn));
         }
         self.delivered.insert(lsn);
         let next = Cursor { next: lsn.saturating_add(1), event: seen.event };
@@ -73,7 +73,7 @@ impl Stream {
         }
         let shape = if lsn < expected.next { "delivered again" } else { "entry left out" };
         let facts = format!("{consumer} got LSN {lsn} of {name}, and the next is LSN {}", expected.next);
-        Err(broken(shape, facts).seen_in(&[expected.event]))
+        Err(broken(shape, facts).about("lsn", lsn.min(expected.next)).seen_in(&[expected.event]))
     }
 
     /// Checks that all reports of an LSN have the same digest.
@@ -84,7 +84,7 @@ impl Stream {
             return Ok(());
         }
         let facts = format!("LSN {lsn} of {name} was first {first}, and was {digest} at {}", seen.at);
-        Err(broken("two entries at one place", facts).seen_in(&[*event]))
+        Err(broken("two entries at one place", facts).about("lsn", lsn).seen_in(&[*event]))
     }
 }
 

@@ -105,7 +105,7 @@ impl Oracle for Sessions {
             "session {session} {verb} version {version} of {key} at {} after it had {before} version {}",
             seen.at, peak.version
         );
-        Err(Self::broken(invariant, shape, facts).seen_in(&[peak.event]))
+        Err(Self::broken(invariant, shape, facts).about("version", peak.version).seen_in(&[peak.event]))
     }
 
     fn promises(&self) -> Option<Promises> {

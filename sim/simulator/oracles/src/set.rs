@@ -111,7 +111,9 @@ impl Contents {
             known.ok_or_else(|| phantom(key, element))?.first_read.get_or_insert(event);
             if !found.insert(element) {
                 let facts = format!("a read of set {key} returned {element} twice");
-                return Err(Set::broken("DUPLICATE", "read of one element twice", facts));
+                return Err(
+                    Set::broken("DUPLICATE", "read of one element twice", facts).about("element", element.clone())
+                );
             }
             self.promise(element, event);
         }
@@ -121,13 +123,16 @@ impl Contents {
             "a read of set {key} lacks {element}, which was acknowledged or read before; it lacks {} of {due} in all",
             lost.count() + 1
         );
-        Err(Set::broken("LOST", "element lost", facts).of_loss().seen_in(&[*promised]))
+        Err(Set::broken("LOST", "element lost", facts)
+            .about("element", element.clone())
+            .of_loss()
+            .seen_in(&[*promised]))
     }
 }
 
 fn phantom(key: &Value, element: &Value) -> Violation {
     let facts = format!("a read of set {key} returned {element}, whose insert failed or had not begun");
-    Set::broken("PHANTOM", "read of an element that nobody inserted", facts)
+    Set::broken("PHANTOM", "read of an element that nobody inserted", facts).about("element", element.clone())
 }
 
 impl Oracle for Set {

@@ -6,7 +6,7 @@ mod typed;
 pub use promises::{Promise, Promises, Report};
 pub use typed::{Oracle, oracle};
 
-use contract::{Observed, ProcessId};
+use contract::{Observed, ProcessId, Value};
 use std::fmt;
 
 /// An oracle as a run holds it: it reads facts of any type. [`oracle`] makes one of an [`Oracle`].
@@ -33,6 +33,10 @@ pub trait DynOracle: Send {
     /// The text before the first `"; "`, without its numbers, is the signature of the stall. So put ids that contain
     /// letters after it: "an order is not shipped; it is order 9f3c".
     fn pending(&self) -> Option<String> {
+        None
+    }
+    /// The subject of [`DynOracle::pending`]: see [`Oracle::awaited`].
+    fn awaited(&self) -> Option<(&'static str, Value)> {
         None
     }
     /// Whether [`DynOracle::pending`] has something to say.
@@ -91,6 +95,8 @@ pub struct Violation {
     pub events: Vec<u64>,
     /// Whether durable data was lost. That is excused if faults destroyed more data than the budget allows.
     pub loss: bool,
+    /// See [`Violation::about`]. The box keeps the `Result` of each fact small.
+    pub subject: Option<Box<(&'static str, Value)>>,
 }
 
 impl Violation {
@@ -100,7 +106,8 @@ impl Violation {
 
     /// A violation that still lacks its sentence and its events.
     pub fn new(oracle: &'static str, invariant: &'static str, shape: impl Into<String>) -> Self {
-        Violation { oracle, invariant, shape: shape.into(), facts: String::new(), events: Vec::new(), loss: false }
+        let shape = shape.into();
+        Violation { oracle, invariant, shape, facts: String::new(), events: Vec::new(), loss: false, subject: None }
     }
 
     /// Reports a fact that is invalid at this point.
@@ -121,6 +128,12 @@ impl Violation {
         self.events.extend(events.iter().filter(|&&event| event != 0));
         self.events.sort_unstable();
         self.events.dedup();
+        self
+    }
+
+    /// Names the subject, which the story follows: a field of the facts and its value, as in `about("job", 7_u64)`.
+    pub fn about(mut self, field: &'static str, value: impl Into<Value>) -> Self {
+        self.subject = Some(Box::new((field, value.into())));
         self
     }
 

@@ -2,7 +2,7 @@
 
 use crate::facts::{Facts, read};
 use crate::oracle::{DynOracle, OracleKind, Promises, Violation};
-use contract::{Observed, ProcessId};
+use contract::{Observed, ProcessId, Value};
 use std::collections::BTreeMap;
 
 /// An oracle that checks the typed facts of one run.
@@ -53,6 +53,12 @@ pub trait Oracle: Clone + Default + Send + 'static {
     /// the text before it, without its numbers, is the signature of the stall.
     #[doc(alias = "pending")]
     fn waits_for(&self) -> Option<String> {
+        None
+    }
+
+    /// The subject of [`Oracle::waits_for`], which the story of a stall follows: a field of the facts and its value,
+    /// as in `("job", job.into())`.
+    fn awaited(&self) -> Option<(&'static str, Value)> {
         None
     }
 
@@ -133,6 +139,10 @@ impl<O: Oracle> DynOracle for Typed<O> {
 
     fn pending(&self) -> Option<String> {
         self.oracle.waits_for()
+    }
+
+    fn awaited(&self) -> Option<(&'static str, Value)> {
+        self.oracle.awaited()
     }
 
     fn is_waiting(&self) -> bool {

@@ -183,10 +183,12 @@ impl Causal {
                 Some(cause) if *value == nothing() => {
                     Err(broken("read of no value although a write is among its causes")
                         .because(format!("a read of {name} returned no value, and {} is among its causes", cause.value))
+                        .about("value", cause.value.clone())
                         .seen_in(&[cause.event, invoked, seen.event]))
                 }
                 _ => Err(broken("read of a value that nobody wrote")
                     .because(format!("a read of {name} returned {value}, which nobody wrote"))
+                    .about("value", value.clone())
                     .seen_in(&[invoked, seen.event])),
             };
         };
@@ -203,7 +205,7 @@ impl Causal {
                     "a read of {name} returned {value} at {}, and among its causes is the write of {}, which comes after",
                     seen.at, later.value
                 ))
-                .seen_in(&[read.event, later.event, invoked, seen.event]));
+                .about("value", later.value.clone()).seen_in(&[read.event, later.event, invoked, seen.event]));
         }
         let lane = read.lane;
         let number = read.number;
@@ -221,6 +223,7 @@ impl Causal {
 fn thin_air(key: &Value, write: &Write, read: u64, seen: &Observed) -> Violation {
     broken("read of a write that failed")
         .because(format!("a read of {key} returned {}, whose write failed", write.value))
+        .about("value", write.value.clone())
         .seen_in(&[write.event, read, seen.event])
 }
 

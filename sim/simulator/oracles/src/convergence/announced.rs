@@ -5,7 +5,7 @@ use component::Oracle;
 use component::facts::{Facts, Unreadable};
 use component::history::History;
 use component::oracle::{Promises, Violation};
-use contract::{Mark, Observed, ProcessId};
+use contract::{Mark, Observed, ProcessId, Value};
 
 /// [`Convergence`], which also waits for clients that only announce themselves.
 #[derive(Clone, Debug, Default)]
@@ -58,6 +58,10 @@ impl Oracle for Announced {
 
     fn waits_for(&self) -> Option<String> {
         self.0.waits_for()
+    }
+
+    fn awaited(&self) -> Option<(&'static str, Value)> {
+        self.0.awaited()
     }
 
     fn is_waiting(&self) -> bool {

@@ -18,6 +18,7 @@ pub(super) fn alone(
     let value = value.map(|value| format!(", with {value}")).unwrap_or_default();
     Violation::new(Cycles::NAME, invariant, shape)
         .because(format!("{} read {key}{value}: {shape}", name(transaction)))
+        .about("key", key.clone())
         .seen_in(&[transaction.invoked, transaction.ended])
 }
 
@@ -25,6 +26,7 @@ pub(super) fn alone(
 pub(super) fn phantom(reader: &Transaction, key: &Value, value: u64) -> Violation {
     Violation::new(Cycles::NAME, "PHANTOM", "read of a value that nobody appended")
         .because(format!("{} read {value} of {key}, and ended before any append of that value began", name(reader)))
+        .about("value", value)
         .seen_in(&[reader.invoked, reader.ended])
 }
 
@@ -39,6 +41,7 @@ pub(super) fn between(
 ) -> Violation {
     Violation::new(Cycles::NAME, invariant, shape)
         .because(format!("{} read {value} of {key}, which {} appended: {shape}", name(reader), name(writer)))
+        .about("value", value)
         .seen_in(&[writer.invoked, writer.ended, reader.invoked, reader.ended])
 }
 
@@ -46,6 +49,7 @@ pub(super) fn between(
 pub(super) fn disordered(one: &Transaction, other: &Transaction, key: &Value) -> Violation {
     Violation::new(Cycles::NAME, "ORDER", "reads of incompatible orders")
         .because(format!("{} and {} read {key}, and neither read is a prefix of the other", name(one), name(other)))
+        .about("key", key.clone())
         .seen_in(&[one.invoked, one.ended, other.invoked, other.ended])
 }
 
@@ -58,6 +62,7 @@ pub(super) fn lost(writer: &Transaction, reader: &Transaction, key: &Value, valu
             name(reader)
         ))
         .of_loss()
+        .about("value", value)
         .seen_in(&[writer.invoked, writer.ended, reader.invoked, reader.ended])
 }
 
@@ -79,7 +84,8 @@ pub(super) fn cycle(cycle: &Cycle, transactions: &[Transaction]) -> Violation {
         from = edge.to;
     }
     assert!(from == cycle.first, "a cycle ends where it begins");
-    violation.because(steps.join("; "))
+    let appended = cycle.edges.iter().filter_map(|edge| Some(edge.append.as_ref()?.1));
+    violation.because(steps.join("; ")).about("value", Value::from_iter(appended))
 }
 
 fn step(from: &Transaction, to: &Transaction, Edge { kind, append, .. }: &Edge) -> String {

@@ -3,7 +3,7 @@
 use super::{Delivery, Fact};
 use component::Oracle;
 use component::oracle::{Promises, Violation};
-use contract::{Observed, ProcessId};
+use contract::{Observed, ProcessId, Value};
 
 /// The oracle `at_least_once`: like [`Delivery`], but a consumer may get a message again.
 #[derive(Clone, Debug, Default)]
@@ -30,6 +30,10 @@ impl Oracle for AtLeastOnce {
 
     fn waits_for(&self) -> Option<String> {
         self.0.waits_for()
+    }
+
+    fn awaited(&self) -> Option<(&'static str, Value)> {
+        self.0.awaited()
     }
 
     fn outstanding(&self) -> Option<String> {

@@ -82,7 +82,8 @@ impl Oracle for Delivery {
                 known.is_listening = !known.is_draining;
                 if let Some(first) = known.received.insert(message.clone(), seen.event) {
                     let facts = format!("consumer {consumer} got message {message} twice");
-                    return Err(Self::broken("E1", "message delivered twice", facts).seen_in(&[first]));
+                    let twice = Self::broken("E1", "message delivered twice", facts);
+                    return Err(twice.about("message", message).seen_in(&[first]));
                 }
             }
             Fact::Draining { consumer } => {
@@ -99,7 +100,8 @@ impl Oracle for Delivery {
                 *is_draining = false;
                 if let Some((message, event)) = self.acked[..*due].iter().find(|(it, _)| !received.contains_key(it)) {
                     let facts = format!("message {message} was acknowledged, and consumer {consumer} never got it");
-                    return Err(Self::broken("E3", "acknowledged message lost", facts).of_loss().seen_in(&[*event]));
+                    let lost = Self::broken("E3", "acknowledged message lost", facts).of_loss();
+                    return Err(lost.about("message", message.clone()).seen_in(&[*event]));
                 }
             }
         }
@@ -119,6 +121,10 @@ impl Oracle for Delivery {
             "an acknowledged message has reached no consumer; {first} is missing, {} in all",
             self.undelivered.len()
         ))
+    }
+
+    fn awaited(&self) -> Option<(&'static str, Value)> {
+        Some(("message", self.undelivered.first()?.clone()))
     }
 
     fn promises(&self) -> Option<Promises> {
@@ -146,4 +152,5 @@ impl Oracle for Delivery {
 fn never_sent(oracle: &'static str, consumer: &Value, message: &Value) -> Violation {
     Violation::new(oracle, "E2", "message that nobody sent")
         .because(format!("consumer {consumer} got message {message}, which nobody sent"))
+        .about("message", message.clone())
 }

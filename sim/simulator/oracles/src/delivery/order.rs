@@ -65,7 +65,8 @@ impl DeliveryOrder {
                 "consumer {consumer} got message {message} after {newest}, \
                  although it was acknowledged before {newest} was sent"
             );
-            return Err(Self::broken("E4", "messages delivered out of order", facts).seen_in(&[*delivered]));
+            let overtaken = Self::broken("E4", "messages delivered out of order", facts);
+            return Err(overtaken.about("message", message).seen_in(&[*delivered]));
         }
         Ok(())
     }

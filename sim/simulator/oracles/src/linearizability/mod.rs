@@ -160,6 +160,7 @@ fn unexplained(operation: &Operation, before: Option<String>) -> Violation {
             "{request}, from {since} to {at}, returned {output}, and no order of the operations on that key \
              explains it{before}"
         ))
+        .about("key", request.key.clone())
         .seen_in(&[*invoked, *event])
 }
 

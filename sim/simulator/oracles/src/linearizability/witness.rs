@@ -97,6 +97,7 @@ impl LinearizationPoints {
         let Some(asked) = self.requests.get_mut(&op) else {
             return Err(broken("operation applied that nobody invoked")
                 .because(format!("operation {op} on {key} was applied at {}, and no client invoked it", seen.at))
+                .about("id", op)
                 .seen_in(&[seen.event]));
         };
         if asked.request.key != *key {
@@ -114,6 +115,7 @@ impl LinearizationPoints {
         if asked.failed {
             return Err(broken("failed operation applied")
                 .because(format!("{} was applied after its client was told that it never will be", asked.request))
+                .about("id", op)
                 .seen_in(&[asked.event, seen.event]));
         }
         let Some(versions) = self.keys.get_mut(key) else { unreachable!("the invocation entered the key") };
@@ -144,12 +146,13 @@ impl LinearizationPoints {
             }
             (Outcome::Failed, Some(point)) => Err(broken("failed operation applied")
                 .because(format!("{} was applied, and its client was told that it never will be", asked.request))
+                .about("id", op)
                 .seen_in(&[asked.event, point.event, seen.event])),
             (Outcome::Ok, None) if !self.applied => {
                 self.silent.get_or_insert(seen.event);
                 Ok(())
             }
-            (Outcome::Ok, None) => Err(unapplied().seen_in(&[asked.event, seen.event])),
+            (Outcome::Ok, None) => Err(unapplied().about("id", op).seen_in(&[asked.event, seen.event])),
             (Outcome::Ok, Some(first)) => {
                 self.replies += 1;
                 let Some(versions) = self.keys.get(&asked.request.key) else { unreachable!("it has a point there") };
@@ -218,6 +221,7 @@ impl Versions {
                 "{}, applied at version {}, returned {output}, and the register gives {given}",
                 asked.request, point.version
             ))
+            .about("id", op)
             .seen_in(&[asked.event, made.event, point.event, seen.event]))
     }
 
@@ -228,6 +232,7 @@ impl Versions {
                 "{} was applied at {} as `{}`, and version {version} of that key is {}",
                 asked.request, seen.at, seen.mark, made.value
             ))
+            .about("version", version)
             .seen_in(&[asked.event, made.event, seen.event])
     }
 }
@@ -241,6 +246,7 @@ impl Default for Versions {
 fn twice(op: u64, point: Point, version: u64, seen: &Observed) -> Violation {
     broken("operation applied twice")
         .because(format!("operation {op} was applied at version {} and at version {version}", point.version))
+        .about("id", op)
         .seen_in(&[point.event, seen.event])
 }
 

@@ -70,3 +70,17 @@ fn each_guarantee_agrees_with_its_definition_over_all_pairs_of_messages() {
     });
     assert!(rejected.iter().all(|count| (20..900).contains(count)), "{rejected:?}");
 }
+
+#[test]
+fn a_violation_and_a_wait_name_their_message() {
+    let start = "a delivery.sent message=1\na delivery.sent message=2\nb delivery.received consumer=b message=2";
+    let (twice, _) =
+        verdict(kind("delivery"), &observed(&format!("{start}\nb delivery.received consumer=b message=2")));
+    assert_eq!(twice.unwrap().subject.as_deref(), Some(&("message", contract::Value::Number(2))));
+
+    let mut panel = oracles::Panel::new(&[kind("at_least_once")]);
+    panel.observe_all(&observed(&format!("{start}\na delivery.acked message=1"))).unwrap();
+    assert_eq!(panel.awaited(), None);
+    oracles::announce_healing(&mut panel, contract::Time::ZERO).unwrap();
+    assert_eq!(panel.awaited(), Some(("message", contract::Value::Number(1))));
+}
