@@ -8,6 +8,7 @@ mod oracles;
 mod shrinking;
 mod stepper;
 mod story;
+mod story_subject;
 mod sweeps;
 mod tempo;
 mod tidy;

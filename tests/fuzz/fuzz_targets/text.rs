@@ -9,6 +9,7 @@ use std::io::Read;
 fuzz_target!(|bytes: &[u8]| {
     oracles::fuzz_history(bytes);
     explain::fuzz_debug_text(bytes);
+    explain::story::fuzz_mentions(bytes);
     let Some((cut, bytes)) = bytes.split_first() else { return };
     let lines = |cut: usize| {
         let (first, second) = bytes.split_at(cut.min(bytes.len()));

@@ -156,6 +156,9 @@ pub trait Storage {
     fn space(&mut self) -> Result<Space, DiskError> {
         Err(DiskError::Invalid)
     }
+    /// Tells a story which entries of this log the next write holds. Only runs that are explained call the closure.
+    #[doc(hidden)]
+    fn narrate_entries(&mut self, _log: &'static str, _entries: &dyn Fn() -> Vec<String>) {}
 }
 
 /// The disk as actors use it: the calls of [`Storage`] and common combinations of them.

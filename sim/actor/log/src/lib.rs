@@ -65,6 +65,7 @@
 //! one.
 
 pub mod crash_points;
+mod entry_text;
 mod failure;
 mod log;
 pub mod name;

@@ -12,6 +12,7 @@
 //!
 //! A failed fsync may have dropped dirty pages from the page cache. The next fsync would then report success.
 
+use crate::entry_text;
 use crate::failure::Failure;
 use crate::name::{Name, Names};
 use crate::reading::{self, Contents, Position, Scan};
@@ -196,6 +197,7 @@ impl Segment {
             Health::Sound => {}
         }
         self.health = Health::Torn;
+        disk.narrate_entries(self.name.log, &|| entry_text::of_all(entries));
         disk.append_all(self.file, &bytes).map_err(|error| self.undo(error, disk))?;
         Ok(place)
     }
@@ -399,6 +401,7 @@ impl Draft<'_, '_> {
             self.flush()?;
         }
         let place = self.segment.encode(distance, entries, &mut self.buffer)?;
+        self.disk.narrate_entries(self.segment.name.log, &|| entry_text::of_all(entries));
         self.segment.advance(self.segment.next + entries.len() as u64, place);
         if self.buffer.len() >= FLUSH_BYTES { self.flush() } else { Ok(()) }
     }

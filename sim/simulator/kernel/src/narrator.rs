@@ -268,6 +268,11 @@ impl Machine for Narrator<'_, '_> {
 }
 
 impl Storage for Narrator<'_, '_> {
+    fn narrate_entries(&mut self, log: &'static str, entries: &dyn Fn() -> Vec<String>) {
+        if self.host.world.keeps_contents() {
+            self.host.world.narrate(self.host.event, Note::Entries { log, entries: entries() });
+        }
+    }
     fn open(&mut self, path: &str, mode: Open) -> Result<File, DiskError> {
         let disk = &self.host.world.nodes[self.host.node].disk;
         let creates = matches!(mode, Open::Create | Open::CreateNew) && disk.resolve(path).is_err();

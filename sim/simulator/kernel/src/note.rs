@@ -68,6 +68,13 @@ pub enum Note {
     SentPayload(Box<dyn Payload>),
     /// The contents of the write before it. Only [on request](crate::World::keep_notes).
     Written(Vec<u8>),
+    /// The entries of a log that the next write holds. Only [on request](crate::World::keep_notes).
+    Entries {
+        /// The name of the log.
+        log: &'static str,
+        /// Each entry as text.
+        entries: Vec<String>,
+    },
 }
 
 impl Note {

@@ -116,6 +116,9 @@ impl Scope<'_> {
 }
 
 impl Storage for Scope<'_> {
+    fn narrate_entries(&mut self, log: &'static str, entries: &dyn Fn() -> Vec<String>) {
+        self.host.storage().narrate_entries(log, entries);
+    }
     fn open(&mut self, path: &str, mode: Open) -> Result<File, DiskError> {
         let file = self.path(path).and_then(|path| self.host.storage().open(&path, mode))?;
         self.tree.node(self.id).life.files.push(file);

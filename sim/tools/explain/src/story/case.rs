@@ -2,7 +2,7 @@
 
 use super::episode::Episodes;
 use super::subject::Subject;
-use super::watched::{PacketText, Watched};
+use super::watched::{About, PacketText, Stored, Watched};
 use crate::causes::Slice;
 use crate::model::{Deed, Effect, Run, matters};
 use contract::DiskError;
@@ -26,6 +26,7 @@ pub(super) struct WatchedEffect<'a> {
     pub effect: &'a Effect,
     pub call: Option<&'a DiskCall>,
     pub said: Option<&'a PacketText>,
+    pub stored: Option<&'a Stored>,
     pub writes_subject: bool,
 }
 
@@ -52,8 +53,14 @@ impl<'a> Case<'a> {
             effect,
             call: effect.call(),
             said: watched.said.get(&nth),
+            stored: watched.stored.get(&nth),
             writes_subject: watched.subject_writes.contains_key(&nth),
         })
+    }
+
+    /// Whose id the episode that begins with `first` has.
+    pub fn about(&self, first: usize) -> About {
+        self.episodes.events(first).iter().map(|event| self.watched[*event].about).max().unwrap_or_default()
     }
 
     pub fn is_client(&self, event: usize) -> bool {

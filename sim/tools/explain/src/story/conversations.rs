@@ -1,5 +1,6 @@
 //! Reassembles the TCP streams of a run, and gives each packet the requests or replies that it completes.
 
+use super::mentions::Source;
 use super::subject::Subject;
 use super::watched::{PacketText, Watched};
 use crate::model::Run;
@@ -29,22 +30,46 @@ struct Stream {
     requests: BTreeSet<String>,
 }
 
+/// Sets `heard` and `said`, with their whole texts.
 pub(super) fn annotate(all: &mut [Watched], run: &Run, subject: &Subject) {
     let mut streams = reassemble(all, subject);
     for (watched, event) in all.iter_mut().zip(&run.events) {
-        if let Some(segment) = watched.arrived.take().filter(|_| event.what == What::Deliver) {
-            watched.heard = streams.get_mut(&segment.from).and_then(|stream| stream.receive(&segment, subject));
+        if let Some(segment) = watched.arrived.as_ref().filter(|_| event.what == What::Deliver) {
+            watched.heard = streams.get_mut(&segment.from).and_then(|stream| stream.receive(segment, subject));
             if let Some((said, asker)) = watched.heard.as_mut().zip(streams.get(&segment.to)) {
                 said.request.clone_from(&asker.last_request);
             }
         }
-        for (effect, segment) in std::mem::take(&mut watched.segments) {
-            let said = streams.get_mut(&segment.from).and_then(|stream| stream.send(&segment, subject));
+        for (&effect, segment) in &watched.segments {
+            let mut said = streams.get_mut(&segment.from).and_then(|stream| stream.send(segment, subject));
+            if let Some((said, asker)) = said.as_mut().zip(streams.get(&segment.to)) {
+                said.request.clone_from(&asker.last_request);
+            }
             // A packet that a crash has cut off never arrives, so no later event shows its bytes.
             let is_cut = event.effects.get(effect).is_some_and(|it| it.taken_back);
             let said =
-                said.or_else(|| is_cut.then(|| PacketText { text: raw(&segment, subject), ..PacketText::default() }));
+                said.or_else(|| is_cut.then(|| PacketText { text: raw(segment, subject), ..PacketText::default() }));
             watched.said.extend(said.map(|said| (effect, said)));
+        }
+    }
+}
+
+/// Shortens the texts, and marks the `packets` that have the subject where no word before it says so.
+pub(super) fn finish(all: &mut [Watched], subject: &Subject, packets: &[(usize, Source)]) {
+    for (event, source) in packets {
+        let said = match source {
+            Source::Heard => all[*event].heard.as_mut(),
+            Source::Sent(effect) => all[*event].said.get_mut(effect),
+            Source::Own => None,
+        };
+        if let Some(said) = said {
+            said.has_subject = true;
+        }
+    }
+    for watched in all {
+        (watched.arrived, watched.segments) = Default::default();
+        for said in watched.heard.iter_mut().chain(watched.said.values_mut()) {
+            said.text = subject.excerpt(&said.text, FRAME_CHARS);
         }
     }
 }
@@ -87,7 +112,7 @@ impl Stream {
         let mut said = self.said(before..self.sent, segment, subject)?;
         if said.is_decoded && !said.is_reply && !said.text.is_empty() {
             said.is_repeated = !self.requests.insert(said.text.clone());
-            self.last_request.clone_from(&said.text);
+            self.last_request = subject.excerpt(&said.text, FRAME_CHARS);
         }
         Some(said)
     }
@@ -118,7 +143,7 @@ impl Stream {
             .join(", ");
         Some(PacketText {
             has_subject: subject.is_in(&text),
-            text: subject.excerpt(&text, FRAME_CHARS),
+            text,
             is_decoded: true,
             is_reply: self.is_reply,
             is_database: self.is_database,

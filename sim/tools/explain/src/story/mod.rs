@@ -1,7 +1,7 @@
 //! Tells a failure as the steps that led to it.
 //!
 //! `watch` repeats the run, collects the notes of each event as `watched`, and compares each actor's `state` before and after them.
-//! `rank` chooses the steps, and `trail` puts those first that have the verdict's `subject`.
+//! `ids` finds the verdict's `subject` among their `mentions`. `rank` chooses the steps, and `trail` puts the subject's first.
 //! `words` and `program` phrase them, and `screen` lays them out.
 //! [`text`] has the rest of a [`Report`].
 
@@ -10,6 +10,8 @@ mod case;
 mod conversations;
 mod details;
 mod episode;
+mod ids;
+mod mentions;
 mod output;
 mod program;
 mod rank;
@@ -27,6 +29,7 @@ mod words;
 
 pub(crate) use captions::Caption;
 pub use details::{look, places, text, text_around};
+pub use mentions::fuzz_mentions;
 pub use trail::SHOWN;
 pub use transcript::{Divergence, Transcript};
 
@@ -100,7 +103,8 @@ impl Story {
         story.unsimulated = course.end.unsimulated().to_vec();
         story.copied_at = course.check().map(|check| check.at);
         story.first_watched = watch::first_event(&course, &report.failing);
-        story.watched = watch::watch(&course, scenario, registry, drawn, &report.failing, story.first_watched);
+        (story.watched, story.subject) =
+            watch::watch(&course, scenario, registry, drawn, &report.failing, story.first_watched);
         story.episodes = Episodes::new(&report.failing, &story.watched);
         if !report.failing.has_evidence() {
             story.waits = watch::waits(&course);
@@ -110,7 +114,6 @@ impl Story {
             story.repeats = repeats::repeats(course.end.world_mut(), &report.failing);
         }
         story.is_application = scenario.has_shell_commands();
-        story.subject = Subject::of(&report.failing);
         let ranked = rank::ranked(&story.case(report));
         story.trail = Trail::new(&story.case(report), &ranked);
         let deciding = report.passing.as_ref().and_then(|passing| trail::deciding_fault(&report.failing, &passing.run));
@@ -200,7 +203,8 @@ impl Story {
             lines.extend(laid_out(step, if most == SHOWN { self.room(step, usual) } else { Room::Unlimited }));
             ends.push((step.event, lines.len()));
         }
-        lines.extend(self.last_seen.clone());
+        lines.extend(self.other_names().map(|line| screen::cut(&screen::printable(&line), screen::WIDTH)));
+        lines.extend(self.last_seen.as_deref().map(screen::printable));
         let waits = self.waits.iter().take(if most == SHOWN { WAITS_SHOWN } else { usize::MAX });
         lines.extend(waits.map(|wait| format!("In the end, {}", screen::printable(wait))));
         if most == SHOWN && self.waits.len() > WAITS_SHOWN {
@@ -211,14 +215,21 @@ impl Story {
         (lines, ends)
     }
 
+    /// Names the aliases that stand for the subject in some step.
+    fn other_names(&self) -> Option<String> {
+        let is_told = |alias: &&str| self.steps.iter().flat_map(Step::texts).any(|text| text.contains(*alias));
+        let aliases = Vec::from_iter(self.subject.aliases().filter(is_told));
+        let title = self.subject.title().filter(|_| !aliases.is_empty())?;
+        Some(format!("{title} travels with {}.", aliases.join(" and ")))
+    }
+
     /// The room of a step if an ordinary one has `usual` lines.
     fn room(&self, step: &Step, usual: usize) -> Room {
-        let mut texts = step.changes.iter().chain([&step.what]).chain(step.actions.iter().map(|action| &action.text));
         Room::Lines(match step.is_program {
             true if self.trail.steps.contains(&step.event) => usual.min(screen::PROGRAM_LINES) + SUBJECT_LINES,
             true if self.trail.steps.is_empty() => usual.clamp(3, screen::PROGRAM_LINES),
             true => usual.min(2),
-            false if texts.any(|text| self.subject.is_in(text)) => usual + SUBJECT_LINES,
+            false if step.texts().any(|text| self.subject.is_in(text)) => usual + SUBJECT_LINES,
             false => usual,
         })
     }
@@ -287,7 +298,7 @@ impl Story {
         let differs = self.since.as_ref().and_then(|(_, divergence)| report.failing.index(divergence.as_ref()?.event));
         let differs = differs.map(|event| self.episodes.first(event));
         json!({
-            "shown": self.shown.unwrap_or(SHOWN), "count": self.ranked.len(), "notes": ([self.repeats.clone(), Vec::from_iter(self.last_seen.clone()), self.waits.clone(), self.comparison()].concat()), "differs": differs,
+            "shown": self.shown.unwrap_or(SHOWN), "count": self.ranked.len(), "notes": ([self.repeats.clone(), Vec::from_iter(self.other_names().into_iter().chain(self.last_seen.clone())), self.waits.clone(), self.comparison()].concat()), "differs": differs,
             "steps": self.steps.iter().map(step).collect::<Vec<_>>(),
         })
     }

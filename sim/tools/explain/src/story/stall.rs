@@ -7,13 +7,11 @@
 
 use super::case::Case;
 use super::watch::is_handler;
+use super::watched::About;
 use crate::model::Deed;
 use kernel::What;
-use scenario::legible;
 use std::collections::{BTreeMap, BTreeSet};
 
-/// A shorter value counts only together with its name, as in `job 0`.
-const UNIQUE_CHARS: usize = 4;
 /// So many of the last events with one value are loose ends, and so many of those may be of one process.
 const ENDS_OF_VALUE: usize = 4;
 const ENDS_OF_PROCESS: usize = 2;
@@ -29,10 +27,7 @@ pub(super) fn loose_ends(case: &Case<'_>) -> BTreeSet<usize> {
     let mut processes = BTreeSet::new();
     let last = latest_first.filter(|event| processes.insert(case.run.events[*event].process));
     ends.extend(last.filter(|event| starts_nothing(case, *event)));
-    let wait = words(case.run.verdict.facts.first().map_or("", |fact| fact));
-    for [name, value] in wait.array_windows().filter(|[_, value]| value.contains(|c: char| c.is_ascii_digit())) {
-        ends.extend(end_of_trail(case, name, value));
-    }
+    ends.extend(end_of_trail(case));
     let mut exits = BTreeMap::new();
     for (index, event) in case.run.events.iter().enumerate().filter(|(index, _)| case.watched[*index].is_program) {
         match event.what {
@@ -45,14 +40,14 @@ pub(super) fn loose_ends(case: &Case<'_>) -> BTreeSet<usize> {
     ends
 }
 
-/// The last events with a value. Retries go on to the end of a stall, so an event that repeats an earlier one does not count.
-fn end_of_trail(case: &Case<'_>, name: &str, value: &str) -> Vec<usize> {
+/// The last events with the subject. Retries go on to the end of a stall, so an event that repeats an earlier one does not count.
+fn end_of_trail(case: &Case<'_>) -> Vec<usize> {
     let mut seen = BTreeSet::new();
     let mut trail = Vec::new();
     for (index, event) in case.run.events.iter().enumerate() {
         let watched = &case.watched[index];
         if is_own_work(case, index)
-            && mentions(case, index, name, value)
+            && has_subject(case, index)
             && seen.insert((
                 event.process,
                 &event.text,
@@ -89,18 +84,13 @@ fn starts_nothing(case: &Case<'_>, index: usize) -> bool {
     !sends && case.watched[index].timers_set.iter().all(|timer| timer.name.is_none())
 }
 
-/// Whether an event has heard or stated the value, or is a timer for it.
-fn mentions(case: &Case<'_>, index: usize, name: &str, value: &str) -> bool {
-    let event = &case.run.events[index];
+/// Whether an event has the subject. A sentence may name several values, of which only the first is followed.
+fn has_subject(case: &Case<'_>, index: usize) -> bool {
+    let (event, watched) = (&case.run.events[index], &case.watched[index]);
     let marks = event.effects.iter().filter_map(|effect| match &effect.deed {
-        Deed::Mark { text, .. } => Some(text),
+        Deed::Mark { text, .. } => Some(&**text),
         _ => None,
     });
-    let is_it = |[before, word]: &[&str; 2]| *word == value && (*before == name || value.len() >= UNIQUE_CHARS);
-    let timer = case.watched[index].timer_name().map(legible::short).unwrap_or_default();
-    words(&timer).contains(&value) || marks.chain([&event.text]).any(|text| words(text).array_windows().any(is_it))
-}
-
-fn words(text: &str) -> Vec<&str> {
-    text.split(|c: char| !c.is_alphanumeric() && c != '_').filter(|word| !word.is_empty()).collect()
+    let mut texts = marks.chain([&*event.text]).chain(watched.timer_name());
+    watched.about == About::Subject || case.subject.is_guessed() && texts.any(|text| case.subject.is_in(text))
 }

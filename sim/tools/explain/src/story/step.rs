@@ -87,6 +87,11 @@ impl Step {
             is_evidence: case.is_evidence(event),
         }
     }
+
+    /// All that it says.
+    pub fn texts(&self) -> impl Iterator<Item = &String> {
+        self.changes.iter().chain([&self.what]).chain(self.actions.iter().map(|action| &action.text))
+    }
 }
 
 /// The function to which the actor's entry point passed the event, or else that entry point.

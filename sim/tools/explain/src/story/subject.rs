@@ -1,66 +1,139 @@
-//! The values that a verdict is about, such as the id of a lost order.
+//! The values that a verdict is about, such as the id of a lost order, and how to find them in a text.
 //!
-//! Anyone may write an oracle, and all it gives is a sentence. So the values are the words of that sentence that have a digit.
+//! An oracle names them as a value. A user's oracle need not: then they are the words of its sentence that have a digit.
 
 use crate::model::{Deed, Run};
+use contract::Mark;
+use scenario::engine::Engine;
+use scenario::legible;
 
 /// A shorter value counts only after its name, as in `job 0`.
 const UNIQUE_CHARS: usize = 3;
 /// A value of this length counts even between other digits, as in a row of SQLite.
 const UNMISTAKABLE_CHARS: usize = 7;
 const VALUES_MAX: usize = 4;
+const ALIASES_MAX: usize = 4;
+const SENT: &str = "delivery.sent";
 
 #[derive(Clone, Debug, Default)]
-pub(super) struct Subject(Vec<Value>);
+pub(super) struct Subject {
+    /// The most important one first.
+    values: Vec<Value>,
+    /// Other names of the first value.
+    aliases: Vec<Value>,
+    is_guessed: bool,
+    /// For an assertion, the event that began the operation which it is about.
+    operation: Option<usize>,
+}
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 struct Value {
     text: String,
-    /// The word before it.
-    name: String,
+    /// The words that may stand before it. The first is the oracle's.
+    names: Vec<String>,
 }
 
 impl Subject {
-    pub fn of(run: &Run) -> Subject {
-        let named = Subject::named_in(run.verdict.facts.first().map_or("", |fact| fact), &run.nodes);
-        if run.verdict.oracle.as_deref() != Some(oracles::assertions().name) {
-            return named;
+    /// `end` is the run when it is over.
+    pub fn of(run: &Run, end: &Engine) -> Subject {
+        let named = match end.judge.violation() {
+            Some(violation) => violation.subject.as_deref().cloned(),
+            None if run.verdict.oracle.is_some() => end.judge.panel.awaited(),
+            None => None,
+        };
+        if let Some((field, value)) = named {
+            let named = Subject::named(field, &value);
+            return Subject { operation: named.asserted_operation(run), ..named };
         }
-        // An assertion need not name an operation, but it is most likely about the latest one.
-        let until = run.verdict.evidence.last().copied().unwrap_or(u64::MAX);
-        let effects = run.events.iter().filter(|event| event.number <= until).flat_map(|event| &event.effects);
-        let sent = Vec::from_iter(effects.filter_map(|effect| match &effect.deed {
-            Deed::Mark { kind, text } if kind == "delivery.sent" => Some(text),
-            _ => None,
-        }));
-        let message = sent.iter().rfind(|text| named.is_in(text)).or(sent.last());
-        message.map_or(named, |text| Subject::named_in(text, &[]))
+        let is_general = |name: &str| oracles::all().iter().chain(oracles::optional()).any(|kind| kind.name == name);
+        match run.verdict.facts.first() {
+            Some(sentence) if !run.verdict.oracle.as_deref().is_some_and(is_general) => {
+                Subject::guessed(sentence, &run.nodes)
+            }
+            _ => Subject::default(),
+        }
     }
 
-    fn named_in(sentence: &str, nodes: &[String]) -> Subject {
+    fn named(field: &str, value: &contract::Value) -> Subject {
+        let values = leaves(value).into_iter().take(VALUES_MAX).map(|text| Value::new(field, &text));
+        Subject { values: values.collect(), ..Subject::default() }
+    }
+
+    fn guessed(sentence: &str, nodes: &[String]) -> Subject {
         let words = sentence.split(|c: char| !c.is_alphanumeric() && !"-_.:/".contains(c));
         let words = Vec::from_iter(words.map(|word| word.trim_matches(['.', ':'])).filter(|word| !word.is_empty()));
-        let is_value = |name: &str, word: &str| {
+        let is_value = |word: &str| {
             let is_time = word.strip_suffix('s').is_some_and(|number| number.parse::<f64>().is_ok());
             let is_node = nodes.iter().any(|node| word.split('/').next() == Some(node));
-            (name == "message" && sentence.contains(&format!("\"{word}"))
-                || word.contains(|c: char| c.is_ascii_digit()))
-                && !is_time
-                && !is_node
+            word.contains(|c: char| c.is_ascii_digit()) && !is_time && !is_node
         };
         let mut values = Vec::<Value>::new();
-        for [name, text] in words.array_windows().filter(|[name, word]| is_value(name, word)) {
+        for [name, text] in words.array_windows().filter(|[_, word]| is_value(word)) {
             if values.len() < VALUES_MAX && values.iter().all(|known| known.text != *text) {
-                values.push(Value { text: (*text).to_owned(), name: name.to_lowercase() });
+                values.push(Value::new(name, text));
             }
         }
-        Subject(values)
+        Subject { values, is_guessed: true, ..Subject::default() }
+    }
+
+    /// An assertion need not name an operation, but it is most likely about the latest one.
+    fn asserted_operation(&self, run: &Run) -> Option<usize> {
+        let until = run.verdict.evidence.last().copied().unwrap_or(u64::MAX);
+        let is_assertion = run.verdict.oracle.as_deref() == Some(oracles::assertions().name);
+        let last_sender = |is_wanted: &dyn Fn(&str) -> bool| {
+            let sends = |deed: &Deed| matches!(deed, Deed::Mark { kind, text } if kind == SENT && is_wanted(text));
+            run.events.iter().rposition(|it| it.number <= until && it.effects.iter().any(|effect| sends(&effect.deed)))
+        };
+        is_assertion.then(|| last_sender(&|text| self.is_in(text)).or_else(|| last_sender(&|_| true)))?
+    }
+
+    /// Takes the id of an assertion's operation from the facts of the event that began it.
+    pub fn see(&mut self, event: usize, facts: &[Mark]) {
+        if self.operation != Some(event) {
+            return;
+        }
+        let sent = Vec::from_iter(facts.iter().filter(|it| it.kind == SENT).filter_map(|it| it.get("message")));
+        let named = sent.iter().rfind(|message| leaves(message).iter().any(|text| self.is_in(text)));
+        if let Some(message) = named.or(sent.last()) {
+            *self = Subject::named("message", message);
+        }
+    }
+
+    /// Whether it comes from a sentence.
+    pub fn is_guessed(&self) -> bool {
+        self.is_guessed
+    }
+
+    /// The oracle's name for the first value, and that value.
+    pub fn first(&self) -> Option<(&str, &str)> {
+        self.values.first().map(|value| (&*value.names[0], &*value.text))
+    }
+
+    /// Adds the words that stand before the first value, and the values that stand for it.
+    pub fn learn<'t>(&mut self, names: impl Iterator<Item = &'t str>, aliases: impl Iterator<Item = &'t str>) {
+        let Some(first) = self.values.first_mut() else { return };
+        for name in names {
+            if !first.names.iter().any(|known| known == name) {
+                first.names.push(name.to_owned());
+            }
+        }
+        self.aliases.extend(aliases.take(ALIASES_MAX).map(|alias| Value::new("", alias)));
     }
 
     /// The value, if there is just one that cannot be mistaken for another.
     pub fn name(&self) -> Option<&str> {
-        let mut unique = self.0.iter().filter(|value| value.text.len() >= UNIQUE_CHARS);
+        let mut unique = self.values.iter().filter(|value| value.text.len() >= UNIQUE_CHARS);
         unique.next().filter(|_| unique.next().is_none()).map(|value| &*value.text)
+    }
+
+    /// What a sentence calls the subject: `7001002`, or `job 1`.
+    pub fn title(&self) -> Option<String> {
+        let (field, value) = self.first()?;
+        Some(if value.len() >= UNIQUE_CHARS { legible::short(value) } else { format!("{field} {value}") })
+    }
+
+    pub fn aliases(&self) -> impl Iterator<Item = &str> {
+        self.aliases.iter().map(|alias| &*alias.text)
     }
 
     pub fn is_in(&self, text: impl AsRef<[u8]>) -> bool {
@@ -69,7 +142,7 @@ impl Subject {
 
     /// The position after each occurrence.
     pub fn positions<'a>(&'a self, bytes: &'a [u8]) -> impl Iterator<Item = usize> + 'a {
-        self.0.iter().flat_map(move |value| {
+        self.values.iter().chain(&self.aliases).flat_map(move |value| {
             let text = value.text.as_bytes();
             let starts = (0..bytes.len()).filter(move |at| bytes[*at] == text[0] && bytes[*at..].starts_with(text));
             starts
@@ -96,23 +169,39 @@ impl Subject {
 }
 
 impl Value {
+    fn new(name: &str, text: &str) -> Value {
+        Value { text: text.to_owned(), names: vec![name.to_lowercase()] }
+    }
+
     fn stands_between(&self, before: &[u8], after: &[u8]) -> bool {
         let is_in_number = matches!(before, [.., b'0'..=b'9'] | [.., b'0'..=b'9', b'.'])
             || matches!(after, [b'0'..=b'9', ..] | [b'.', b'0'..=b'9', ..]);
         match self.text.len() {
             UNMISTAKABLE_CHARS.. => true,
             UNIQUE_CHARS.. => !is_in_number,
-            _ => !is_in_number && self.is_named_by(before),
+            _ => !is_in_number && self.names.iter().any(|name| ends_with_name(before, name)),
         }
     }
+}
 
-    /// Recognises `job 0`, `job: 0`, `Job(0)`, `jobs[0]` and `job_id=0`.
-    fn is_named_by(&self, before: &[u8]) -> bool {
-        let near = String::from_utf8_lossy(&before[before.len().saturating_sub(self.name.len() + 6)..]).to_lowercase();
-        let word = near.trim_end_matches([' ', ':', '=', '(', '[', '"']);
-        self.name.len() >= UNIQUE_CHARS
-            && ["", "s", "_id", "id"].iter().any(|end| word.ends_with(&[&self.name, *end].concat()))
+/// The numbers and texts in a fact's value.
+pub(super) fn leaves(value: &contract::Value) -> Vec<String> {
+    match value {
+        contract::Value::Flag(_) => Vec::new(),
+        contract::Value::Number(number) => vec![number.to_string()],
+        contract::Value::Text(text) => Vec::from_iter((!text.is_empty()).then(|| text.clone())),
+        contract::Value::List(values) => values.iter().flat_map(leaves).collect(),
     }
+}
+
+/// Recognises `job 0`, `job: 0`, `Job(0)`, `jobs[0]`, `/jobs/0`, `job_id=0` and `jobs gains 0`.
+fn ends_with_name(before: &[u8], name: &str) -> bool {
+    let near = String::from_utf8_lossy(&before[before.len().saturating_sub(name.len() + 12)..]).to_lowercase();
+    let near = near.trim_end_matches([' ', ':', '=', '(', '[', '"', '/']);
+    let near = near.trim_end_matches(" gains").trim_end_matches(" loses");
+    let is_whole = |start: &str| name.len() >= UNIQUE_CHARS || !start.ends_with(char::is_alphabetic);
+    let starts = ["", "s", "_id", "id"].map(|end| near.strip_suffix(end).and_then(|word| word.strip_suffix(name)));
+    !name.is_empty() && starts.into_iter().flatten().any(is_whole)
 }
 
 #[cfg(test)]
@@ -121,7 +210,7 @@ mod tests {
 
     #[test]
     fn a_value_is_found_as_a_whole_and_survives_shortening() {
-        let subject = Subject::named_in(r#"job 7 of shop-0 lost "1003" at 2.5s"#, &["shop-0".to_owned()]);
+        let subject = Subject::guessed(r#"job 7 of shop-0 lost "1003" at 2.5s"#, &["shop-0".to_owned()]);
         for text in ["key=1003,", "jobs[7]", "Job(7)", "job_id: 7"] {
             assert!(subject.is_in(text), "{text}");
         }

@@ -4,6 +4,7 @@
 //! in its packets, its writes and its log.
 
 use super::case::Case;
+use super::watched::About;
 use super::words::name;
 use crate::causes::Because;
 use crate::model::{Deed, Effect, Run};
@@ -16,26 +17,65 @@ pub const SHOWN: usize = 12;
 const CLIENT_STEPS: usize = 2;
 /// This many sightings come before the crashes and errors around them.
 const FIRST_SIGHTINGS: usize = 6;
+/// The most steps that the trail takes among actors. The fault may lie in a step without the subject.
+const ACTOR_STEPS: usize = 8;
+/// With more kinds of steps, a subject is not followed through actors.
+const ACTOR_SIGHTINGS_MAX: usize = 20;
 /// A process that goes on within this time is probably still working on the subject, in nanoseconds.
 const FOLLOW_UP: u64 = 1_000_000_000;
 /// A step without consequences is a poll if it occurs this often.
 const POLLS_LEAST: usize = 3;
 
-/// The steps of programs that have the subject, oldest first. It is empty unless the subject has crossed the network.
+/// The way of the subject through the system. It is empty if that cannot be followed.
 #[derive(Default)]
 pub(super) struct Trail {
-    sightings: Vec<usize>,
-    /// The steps that tell its way, the most important first.
+    /// The steps that tell it, the most important first.
     pub steps: Vec<usize>,
+    /// The last step of the system with the subject. It is always shown.
+    end: Option<usize>,
 }
 
 impl Trail {
     pub fn new(case: &Case<'_>, ranked: &[usize]) -> Trail {
-        let sightings = sightings(case);
-        let Some(&first) = sightings.first() else { return Trail::default() };
+        match &sightings(case)[..] {
+            [] => Trail::through_actors(case, ranked),
+            sightings => Trail::through_programs(case, ranked, sightings),
+        }
+    }
+
+    fn through_actors(case: &Case<'_>, ranked: &[usize]) -> Trail {
+        let events = &case.run.events;
         let told = BTreeSet::from_iter(ranked.iter().copied());
-        let servers = sightings.iter().copied().filter(|step| !case.is_client(*step));
-        let (database, application): (Vec<usize>, Vec<usize>) = servers.partition(|step| is_query(case, *step));
+        let is_own = |step: &usize| !case.is_client(*step) && !case.watched[*step].is_program;
+        let all = Vec::from_iter(told.iter().copied().filter(is_own).filter(|it| case.about(*it) == About::Subject));
+        let mut kinds = BTreeSet::new();
+        // A step that removes the subject on behalf of another is of the same kind as its own, but has it elsewhere.
+        let is_new = |it: &usize| kinds.insert((events[*it].process, case.kind(*it), &case.watched[*it].subject_slots));
+        let news = Vec::from_iter(all.iter().copied().filter(is_new));
+        // A value that is everywhere, such as a term, leads nowhere.
+        if news.is_empty() || news.len() > ACTOR_SIGHTINGS_MAX {
+            return Trail::default();
+        }
+        // Retries go on to the end of a stall.
+        let end = all.last().copied().filter(|last| news.last() == Some(last));
+        let mut steps = Vec::from_iter(ranked.iter().copied().filter(|step| case.is_evidence(*step)).take(2));
+        steps.extend(all.last().filter(|_| case.run.has_evidence()).or(news.last()));
+        steps.extend(ranked.iter().filter(|step| news.contains(step)));
+        let mut seen = BTreeSet::new();
+        steps.retain(|step| seen.insert(*step));
+        steps.truncate(ACTOR_STEPS);
+        Trail { steps, end }
+    }
+
+    fn through_programs(case: &Case<'_>, ranked: &[usize], sightings: &[usize]) -> Trail {
+        let is_relevant = |step: &usize| {
+            case.about(*step) != About::Another || case.run.events[*step].what == What::Boot || sightings.contains(step)
+        };
+        let told = BTreeSet::from_iter(ranked.iter().copied().filter(is_relevant));
+        let end = last_sighting(case, sightings);
+        let way = eventful(case, sightings, end);
+        let first = sightings[0];
+        let (database, application): (Vec<usize>, Vec<usize>) = way.iter().partition(|step| is_query(case, **step));
         let [database, application] = [database, application].map(|steps| distinct(case, steps, 2));
         let next = |step: &usize, is_wanted: &dyn Fn(usize) -> bool| {
             let process = case.run.events[*step].process;
@@ -49,8 +89,8 @@ impl Trail {
             .iter()
             .filter_map(|step| next(step, &|later| case.run.events[later].at <= case.run.events[*step].at + FOLLOW_UP));
         let errors = told.range(first..).copied().filter(|step| !case.is_client(*step) && has_warning(case, *step));
-        let mut steps =
-            Vec::from_iter(ranked.iter().copied().filter(|step| case.is_evidence(*step) || case.has_preemption(*step)));
+        let mut steps = Vec::from_iter(end);
+        steps.extend(ranked.iter().copied().filter(|step| case.is_evidence(*step) || case.has_preemption(*step)));
         steps.extend(application.last().or(database.last()));
         steps.extend(application.iter().take(FIRST_SIGHTINGS));
         steps.extend(application.iter().rev().chain(&database).filter_map(exit_after).take(3));
@@ -62,14 +102,17 @@ impl Trail {
         steps.extend(distinct(case, follow_ups.filter(|step| changes_something(case, *step)).collect(), 1));
         steps.extend(application.iter().chain(&database).chain([&first]).chain(&restarts));
         steps.extend(restarts.first().and_then(|step| next(step, &|later| !case.is_final_check(later))));
-        // Whatever else happens meanwhile may refer to the subject by another name.
+        // Whatever else happens meanwhile may refer to the subject by a name that was not found.
         let meanwhile = first..=sightings[sightings.len() - 1];
-        let others = ranked
-            .iter()
-            .copied()
-            .filter(|step| meanwhile.contains(step) && !case.is_client(*step) && !is_query(case, *step));
+        let others = ranked.iter().copied().filter(|step| {
+            meanwhile.contains(step)
+                && is_relevant(step)
+                && !sightings.contains(step)
+                && !case.is_client(*step)
+                && !is_query(case, *step)
+        });
         steps.extend(distinct(case, others.collect(), 1));
-        Trail { sightings, steps }
+        Trail { steps, end }
     }
 
     /// How many of the ordered steps tell the way of the subject, if it has one.
@@ -80,16 +123,9 @@ impl Trail {
 
     /// Says where the system last had the subject.
     pub fn last_seen(&self, case: &Case<'_>) -> Option<String> {
-        // The node that has passed it on may still log it afterwards, so the last one to get it counts.
-        let gets = |event: &usize| case.watched[*event].heard.as_ref().is_some_and(|said| said.has_subject);
-        let receipt = self
-            .sightings
-            .iter()
-            .rfind(|step| !case.is_client(**step) && case.episodes.events(**step).iter().any(gets))?;
-        let mut events = self.sightings.iter().map(|step| &case.run.events[*step]);
-        let last = events.rfind(|event| event.process == case.run.events[*receipt].process)?;
+        let last = &case.run.events[self.end?];
         let (node, seconds) = (name(case.run, last.process), last.at as f64 / 1e9);
-        Some(format!("{} was last seen on {node}, in event {} at {seconds:.3}s.", case.subject.name()?, last.number))
+        Some(format!("{} was last seen on {node}, in event {} at {seconds:.3}s.", case.subject.title()?, last.number))
     }
 
     /// Puts its steps first, and makes sure that the deciding fault is on the screen.
@@ -122,6 +158,7 @@ impl Trail {
     }
 }
 
+/// The steps of programs with the subject, oldest first. There are none unless it has crossed the network.
 fn sightings(case: &Case<'_>) -> Vec<usize> {
     if !case.watched.iter().any(|watched| watched.carries_subject()) {
         return Vec::new();
@@ -142,6 +179,35 @@ fn sightings(case: &Case<'_>) -> Vec<usize> {
         steps.extend(has_subject.then(|| case.episodes.first(index)));
     }
     steps.into_iter().filter(|step| !case.is_final_check(*step)).collect()
+}
+
+/// The node that has passed the subject on may still log it afterwards, so the last one to get it counts.
+fn last_sighting(case: &Case<'_>, sightings: &[usize]) -> Option<usize> {
+    let gets = |event: &usize| case.watched[*event].heard.as_ref().is_some_and(|said| said.has_subject);
+    let receipt = sightings.iter().rfind(|it| !case.is_client(**it) && case.episodes.events(**it).iter().any(gets))?;
+    sightings.iter().copied().rfind(|step| case.run.events[*step].process == case.run.events[*receipt].process)
+}
+
+/// The servers' sightings, without the routine of those that only passed the subject on. Of such a server, just the
+/// steps that send it to another one are left, and of such a database none.
+fn eventful(case: &Case<'_>, sightings: &[usize], end: Option<usize>) -> Vec<usize> {
+    let events = &case.run.events;
+    let is_trouble = |step: usize| {
+        let mut effects = case.episodes.events(step).iter().flat_map(|event| case.effects(*event));
+        let is_lost = |deed: &Deed| matches!(deed, Deed::Send { fate: Some(it), .. } if events[*it].what == What::Drop);
+        has_warning(case, step)
+            || case.is_evidence(step)
+            || effects.any(|it| it.effect.error().is_some() && !it.is_routine() || is_lost(&it.effect.deed))
+    };
+    let exits = (sightings[0]..events.len()).filter(|event| matches!(events[*event].what, What::Crash | What::Halt));
+    let troubles = sightings.iter().copied().filter(|step| is_trouble(*step));
+    let troubled = BTreeSet::from_iter(exits.chain(troubles).chain(end).map(|event| events[event].process));
+    let passes_on = |step: usize| {
+        let mut said = case.episodes.events(step).iter().flat_map(|event| case.watched[*event].said.values());
+        said.any(|said| said.has_subject && !said.is_reply)
+    };
+    let is_kept = |step: &usize| troubled.contains(&events[*step].process) || passes_on(*step);
+    sightings.iter().copied().filter(|step| !case.is_client(*step) && is_kept(step)).collect()
 }
 
 /// Whether a database serves the step. The application's own step shows its query and the reply already.

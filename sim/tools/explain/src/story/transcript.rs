@@ -80,7 +80,7 @@ impl Transcript {
         let last = self.events.last()?.number;
         let course = Course::until(scenario, registry, drawn, self.copied_at.map(Time), last);
         let run = record::along(&course, scenario, registry, drawn);
-        let watched = watch::watch(&course, scenario, registry, drawn, &run, self.first_watched);
+        let (watched, _) = watch::watch(&course, scenario, registry, drawn, &run, self.first_watched);
         let other = Transcript::new(&run, &watched, None, self.first_watched);
         // A field that only one build has differs all the time, and explains nothing.
         let unshared: BTreeSet<&str> = self.fields.symmetric_difference(&other.fields).map(String::as_str).collect();

@@ -1,15 +1,16 @@
 //! Repeats a run event by event, and looks at each actor after its handlers.
 
-use super::conversations;
 use super::state::{self, Change};
 use super::subject::Subject;
 use super::watched::{self, Watched};
+use super::{conversations, ids};
 use crate::course::Course;
 use crate::debug_text::without_main;
 use crate::model::{Event, Run, is_hosted};
 use contract::report::{Style, View, Wait};
 use contract::{ProcessId, Time};
 use kernel::{What, World};
+use oracles::Panel;
 use scenario::{Drawn, Registry, Scenario};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -44,7 +45,7 @@ pub(super) fn first_event(course: &Course, run: &Run) -> u64 {
     run.left_out + 1
 }
 
-/// An entry for each event of `run`. Those before the number `first` have no states.
+/// An entry for each event of `run`, and its subject. The events before the number `first` have no states.
 pub(super) fn watch(
     course: &Course,
     scenario: &Scenario,
@@ -52,22 +53,22 @@ pub(super) fn watch(
     drawn: &Drawn,
     run: &Run,
     first: u64,
-) -> Vec<Watched> {
-    let subject = Subject::of(run);
+) -> (Vec<Watched>, Subject) {
+    let mut subject = Subject::of(run, &course.end);
     let has_actors = run.events.iter().any(|event| is_handler(event) && !is_hosted(&drawn.plan, event));
     let mut all = if course.has_notes() && !has_actors {
-        from_notes(course.end.world(), run, &subject)
+        from_notes(course.end.world(), run, &mut subject)
     } else {
-        from_repetition(course, scenario, registry, drawn, run, first, &subject)
+        from_repetition(course, scenario, registry, drawn, run, first, &mut subject)
     };
-    conversations::annotate(&mut all, run, &subject);
+    follow(&mut all, run, &mut subject, &course.end.judge.panel);
     put_rare_changes_first(&mut all);
     watched::drop_routine_preemptions(&mut all);
-    all
+    (all, subject)
 }
 
 /// Programs show no state, so the notes of their first pass have everything.
-fn from_notes(world: &World, run: &Run, subject: &Subject) -> Vec<Watched> {
+fn from_notes(world: &World, run: &Run, subject: &mut Subject) -> Vec<Watched> {
     let mut all = Vec::new();
     for (event, happening) in run.events.iter().zip(world.happenings()) {
         all.push(Watched { is_program: is_hosted(world.plan(), event), ..Watched::default() });
@@ -83,7 +84,7 @@ fn from_repetition(
     drawn: &Drawn,
     run: &Run,
     first: u64,
-    subject: &Subject,
+    subject: &mut Subject,
 ) -> Vec<Watched> {
     let mut drawn = crate::nearest::quiet(drawn);
     drawn.settings.narrate = true;
@@ -117,6 +118,18 @@ fn from_repetition(
         watched::add_notes(&mut all[..=index], run, &drawn.plan, subject, world.take_notes(event.number));
     }
     all
+}
+
+/// Decodes the packets, and finds the subject's other names and its events.
+fn follow(all: &mut [Watched], run: &Run, subject: &mut Subject, panel: &Panel) {
+    let oracle = panel.names().iter().position(|name| Some(*name) == run.verdict.oracle.as_deref());
+    let kinds = BTreeSet::from_iter(all.iter().flat_map(|watched| &watched.marks).map(|mark| mark.kind.clone()));
+    let judged = Vec::from_iter(kinds.iter().filter(|kind| oracle.is_none_or(|it| panel.readers(kind).contains(&it))));
+    conversations::annotate(all, run, subject);
+    let packets = ids::follow(all, run, subject, &|kind| judged.iter().any(|judged| *judged == kind));
+    // Which headers and raw packets are shown depends on the names.
+    conversations::annotate(all, run, subject);
+    conversations::finish(all, subject, &packets);
 }
 
 /// A counter that every event changes says least, and a screen has room for few changes.

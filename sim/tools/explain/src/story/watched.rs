@@ -6,13 +6,13 @@ use super::subject::Subject;
 use crate::changes::shortened;
 use crate::model::{Event, Run};
 use crate::record::TEXT_MAX;
-use contract::Payload;
 use contract::machine::Notice;
 use contract::plan::Plan;
 use contract::report::{PacketKind, ProcessEvent, Style, TAG, TcpSegment, TimerView};
+use contract::{Mark, Payload};
 use kernel::{Discarded, DiskCall, FaultKind, Note, What};
 use scenario::legible;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 /// What one event of the run carried and caused.
@@ -39,13 +39,36 @@ pub(super) struct Watched {
     pub inner: Vec<(usize, ProcessEvent)>,
     /// The calls that a power loss undid, latest first.
     pub lost: Vec<LostCall>,
-    /// The TCP packet that arrived and those that were sent, until they are decoded into `heard` and `said`.
+    /// The TCP packet that arrived and those that were sent, which are decoded into `heard` and `said`.
     pub arrived: Option<TcpSegment>,
     pub segments: BTreeMap<usize, TcpSegment>,
     pub heard: Option<PacketText>,
     pub said: BTreeMap<usize, PacketText>,
     /// The writes that have the subject, each with the number of its occurrences.
     pub subject_writes: BTreeMap<usize, usize>,
+    /// The writes that hold entries of a log.
+    pub stored: BTreeMap<usize, Stored>,
+    pub marks: Vec<Mark>,
+    pub about: About,
+    /// The slots in which it has the subject.
+    pub subject_slots: BTreeSet<usize>,
+}
+
+/// Whose id an event has.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) enum About {
+    #[default]
+    Nothing,
+    /// Only others of the subject's kind, such as other orders.
+    Another,
+    Subject,
+}
+
+/// The entries in one write to a log.
+#[derive(Clone, Debug, Default)]
+pub(super) struct Stored {
+    pub log: &'static str,
+    pub entries: Vec<String>,
 }
 
 /// What a packet says.
@@ -60,7 +83,7 @@ pub(super) struct PacketText {
     pub is_database: bool,
     /// Whether the same request was sent on this connection before, as a poll is.
     pub is_repeated: bool,
-    /// The latest request before a reply that has arrived.
+    /// The latest request before a reply.
     pub request: String,
 }
 
@@ -116,9 +139,10 @@ impl Watched {
 }
 
 /// Adds its notes to the last event of `all`.
-pub(super) fn add_notes(all: &mut [Watched], run: &Run, plan: &Plan, subject: &Subject, notes: Vec<Note>) {
+pub(super) fn add_notes(all: &mut [Watched], run: &Run, plan: &Plan, subject: &mut Subject, notes: Vec<Note>) {
     let index = all.len() - 1;
     let mut effects = 0;
+    let mut unwritten = Stored::default();
     let own = run.events[index].process.map(|process| &plan.processes[process].blueprint);
     for note in notes {
         let watched = &mut all[index];
@@ -131,13 +155,27 @@ pub(super) fn add_notes(all: &mut [Watched], run: &Run, plan: &Plan, subject: &S
             Note::SentPayload(payload) => {
                 watched.segments.extend(own.and_then(|own| Some((effects - 1, own.tcp_segment(&*payload)?))));
             }
+            Note::Entries { log, entries } => {
+                // A new file collects the entries of several calls, and may never get them.
+                if unwritten.log != log {
+                    unwritten = Stored { log, entries: Vec::new() };
+                }
+                unwritten.entries.extend(entries);
+            }
             Note::Written(bytes) => {
+                if !unwritten.entries.is_empty() {
+                    watched.stored.insert(effects - 1, std::mem::take(&mut unwritten));
+                }
                 if let count @ 1.. = subject.positions(&bytes).count() {
                     watched.subject_writes.insert(effects - 1, count);
                 }
             }
             Note::Notice(notice) => watched.notice = Some(notice),
-            Note::Sent { .. } | Note::Mark { .. } | Note::Disk(_) => effects += 1,
+            Note::Mark { mark, .. } => {
+                watched.marks.push(mark);
+                effects += 1;
+            }
+            Note::Sent { .. } | Note::Disk(_) => effects += 1,
             Note::Process(event) => match (watched.inner.last_mut(), event) {
                 // A program may write one line, and even one character, in several calls.
                 (Some((_, ProcessEvent::Output(line))), ProcessEvent::Output(more)) if !line.ends_with(b"\n") => {
@@ -149,6 +187,7 @@ pub(super) fn add_notes(all: &mut [Watched], run: &Run, plan: &Plan, subject: &S
             Note::Struck(_) => {}
         }
     }
+    subject.see(index, &all[index].marks);
 }
 
 /// A long message is cut and not rewritten. Transcripts are compared with those of other commits, which do the same.

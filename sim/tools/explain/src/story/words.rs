@@ -2,7 +2,7 @@
 
 use super::case::{Case, WatchedEffect};
 use super::program;
-use super::watched::{LostCall, PacketText, Watched};
+use super::watched::{LostCall, PacketText, Stored, Watched};
 use crate::changes::shortened;
 use crate::debug_text::{readable, without_main};
 use crate::difference::{phrase, rounded};
@@ -11,11 +11,14 @@ use crate::model::{Deed, Event, Run};
 use contract::report::ProcessEvent;
 use kernel::{CallWords, DiskCall, Exposure, Operation, Origin, Target, What, describe_notice};
 use serde::Serialize;
+use std::cmp::Reverse;
 use std::collections::BTreeSet;
 
 pub(super) const CUT_OFF: &str = "cut off by the crash: ";
 /// Characters kept of a value.
 const VALUE_CHARS: usize = 240;
+/// The entries of one write that are shown.
+const ENTRIES_SHOWN: usize = 4;
 
 /// One thing that a handler did.
 #[derive(Clone, Debug, Serialize)]
@@ -131,7 +134,8 @@ pub(super) fn actions(case: &Case<'_>, event: usize, has_reads: bool) -> Vec<Act
             action.weight = Weight::Routine;
         }
         // Names are long, and most calls use the file of the call before.
-        let repeated = it.call.filter(|call| Some(&call.target) == last_target && !action.is_trouble);
+        let repeated =
+            it.call.filter(|call| Some(&call.target) == last_target && !action.is_trouble && it.stored.is_none());
         if let Some(note) = repeated.map(|call| call.words(str::to_owned)).filter(|note| note.path.len() > 2) {
             action.text = CallWords { path: String::new(), ..note }.to_string();
         }
@@ -170,7 +174,8 @@ pub(super) fn losses(case: &Case<'_>, crash: usize, suspects: &BTreeSet<&Target>
         let number = case.run.events[case.episodes.first(*event)].number;
         let torn = if change.is_torn { " (torn)" } else { "" };
         let has_subject = case.watched[*event].is_program && case.watched[*event].subject_writes.contains_key(effect);
-        let call = with_subject(case, call_words(case, *event, call).to_string(), has_subject);
+        let stored = case.watched[*event].stored.get(effect);
+        let call = with_subject(case, call_words(case, *event, call, stored).to_string(), has_subject);
         let text = format!("{why}: {call}, of event {number}{torn}");
         let origin = case.run.events[*event].effects.get(*effect).map(|it| it.origin.clone()).unwrap_or_default();
         actions.push(Action { is_trouble: true, origin, weight, ..Action::plain(text) });
@@ -178,9 +183,20 @@ pub(super) fn losses(case: &Case<'_>, crash: usize, suspects: &BTreeSet<&Target>
     actions
 }
 
-/// A disk call with the paths that its process would use.
-fn call_words(case: &Case<'_>, event: usize, call: &DiskCall) -> CallWords {
-    if case.watched[event].is_program { program::in_own_terms(call) } else { call.words(str::to_owned) }
+/// A disk call with the paths that its process would use, or with the entries that it writes to a log.
+fn call_words(case: &Case<'_>, event: usize, call: &DiskCall, stored: Option<&Stored>) -> CallWords {
+    let words = if case.watched[event].is_program { program::in_own_terms(call) } else { call.words(str::to_owned) };
+    let Some(Stored { log, entries }) = stored else { return words };
+    // A recovery writes all entries again, and the latest ones tell most.
+    let mut shown = Vec::from_iter(entries.iter().enumerate());
+    shown.sort_by_cached_key(|(nth, entry)| Reverse((case.subject.is_in(entry), *nth)));
+    shown.truncate(ENTRIES_SHOWN);
+    shown.sort_unstable();
+    let mut texts = Vec::from_iter(shown.into_iter().map(|(_, entry)| value(entry, case.run)));
+    texts.extend((entries.len() > ENTRIES_SHOWN).then(|| format!("{} more", entries.len() - ENTRIES_SHOWN)));
+    let is_short = matches!(&call.operation, Operation::Write(it) if it.done.is_some_and(|done| done < it.wanted));
+    let part = if is_short { format!(" ({})", words.detail) } else { String::new() };
+    CallWords { path: String::new(), detail: format!("{} to {log}{part}", texts.join(", ")), ..words }
 }
 
 /// An effect in words. A send stands for `packets` consecutive ones.
@@ -197,7 +213,7 @@ pub(super) fn action(case: &Case<'_>, event: usize, it: WatchedEffect<'_>, packe
             let count = if packets > 1 { format!("{packets} packets ") } else { String::new() };
             format!("{lost}sends {count}to {}: {}", name(run, *to), message.as_deref().unwrap_or(run.kinds[*kind]))
         }
-        Deed::Disk(call) => call_words(case, event, call).to_string(),
+        Deed::Disk(call) => call_words(case, event, call, it.stored).to_string(),
         Deed::Mark { text, .. } => format!("states {text}"),
     };
     let text = with_subject(case, text, it.writes_subject && case.watched[event].is_program);

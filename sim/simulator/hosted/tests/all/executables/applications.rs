@@ -178,6 +178,28 @@ fn the_story_follows_a_lost_order_to_the_crash() {
 }
 
 #[test]
+fn the_story_follows_an_order_under_the_id_of_its_task() {
+    if skip::lacks("redis-server") {
+        return;
+    }
+    let worker = "sleep 0.4; task=$(redis-cli -h redis LPOP tasks); sleep 0.2; echo Task ${task%,*} received
+        sleep 1; echo ${task#*,} >>ids; sleep 99";
+    let project = Project::of(&format!(
+        "limits.requests = 1
+        swarm = {{ safety = false, capacities = false, liveness = false }}
+        expect.oracles = ['delivery', 'convergence']
+        fault = [{{ kind = 'process_crash', target = 'worker', at = '900ms', lasts = '10ms' }}]
+        program.redis.command = 'redis-server --protected-mode no --hz 1'
+        program.client.step = 'redis-cli -e -h redis RPUSH tasks 0b5e3c1a-77d2,{{{{step.id}}}}'
+        program.worker.command = {}
+        program.worker.finally.received = 'cat ids || true'",
+        json!(format!("test -e started && sleep 99; touch started; {worker}"))
+    ));
+    let parts = ["prints \"Task 0b5e3c1a-77d2 received\"", "travels with 0b5e3c1a-77d2.", "was last seen on worker-0"];
+    project.says(Exit::Violated, "explain @/test.toml --out @/page.html", &parts);
+}
+
+#[test]
 fn the_story_of_a_stall_begins_with_what_repeats() {
     let more = "program.other.command = 'while sleep 3; do echo KeyError: 7; done'\nlimits.safety = '1s'\nlimits.liveness = '1s'";
     ledger("sleep 99", "true", more).says(
