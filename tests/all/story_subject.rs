@@ -32,7 +32,7 @@ struct Print {
 component::request!(Print => () = "subject.print/1");
 
 /// An entry needs no `Debug`.
-#[derive(Serialize, Deserialize)]
+#[derive(Clone, Serialize, Deserialize)]
 struct Issued {
     to: u64,
     number: u64,

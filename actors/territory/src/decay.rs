@@ -104,7 +104,7 @@ mod tests {
 
     proptest! {
         #[test]
-        fn no_outage_removes_an_edge(from: u32, weight in 1..=u32::MAX, back_ms: i64, shift in 0..32, decay_ms in 1..1_u64 << 40) {
+        fn no_outage_removes_an_edge(from: u32, weight in 1..=u32::MAX, back_ms: i64, shift in 0..32_u32, decay_ms in 1..1_u64 << 40) {
             let edge = Edge { from, to: 0, weight: (weight >> shift).max(1) };
             let outage = Outage { epoch: 2, lost_ms: 0, back_ms: back_ms >> shift };
             let decay_ms = decay_ms.try_into().unwrap();

@@ -1,5 +1,7 @@
 //! The reader's terminal: its folder, its variables, and the commands that it has left running.
 
+#![allow(clippy::disallowed_types, reason = "a real command writes to a real file")]
+
 use std::collections::BTreeMap;
 use std::ffi::OsString;
 use std::path::{Path, PathBuf};

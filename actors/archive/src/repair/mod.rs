@@ -18,7 +18,8 @@ mod task;
 #[cfg(test)]
 mod tests;
 
-pub(crate) use config::{Config, Optional};
+pub(crate) use config::Config;
+pub use config::Optional;
 
 use crate::budget::{Budget, STEP_WORK};
 use crate::keeper::Keeper;

@@ -157,7 +157,7 @@ impl Dial<'_> {
                 Ok(false) => {}
                 // A node that was rolled back to a release without keys hangs up.
                 Err(End::Closed | End::System) => {
-                    (ends, reader, writer) = self.split(self.connect(&[ends.far]).await?)?
+                    (ends, reader, writer) = self.split(self.connect(&[ends.far]).await?)?;
                 }
                 Err(end) => return Err(self.unanswered(end)),
             }

@@ -214,7 +214,7 @@ impl Sim {
             text += &format!("{}variant = {:?}\n", fault_table(variant.kind()), variant.name());
         }
         for (role, spec) in &self.programs {
-            text += &program::write(role, spec);
+            text += &program::write(role, spec, &BTreeMap::new());
             text.extend(self.paths.get(role).map(|path| format!("path = {}\n", serde_json::json!(path))));
         }
         let oracles: Vec<&str> = self.oracles.iter().map(|it| it.name).chain(["convergence"]).collect();

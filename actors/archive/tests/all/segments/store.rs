@@ -43,6 +43,7 @@ impl Archive {
     fn node() -> node::Config {
         let keeper = keeper::Config {
             relay: Directory::known(ProcessId(1)),
+            directory: archive::Optional(None),
             patience: Duration::from_secs(5),
             store: Archive::config(),
             planted: Planted::default(),

@@ -66,16 +66,7 @@ pub const HELP: [(&str, &str); 25] = [
     ("quit", "leaves the debugger"),
 ];
 
-/// Abbreviations, and the names that stored scripts may use.
-const SHORT: [(&str, &str); 7] = [
-    ("n", "next"),
-    ("b", "back"),
-    ("m", "fact"),
-    ("q", "quit"),
-    ("?", "help"),
-    ("mark", "fact"),
-    ("backmark", "backfact"),
-];
+const SHORT: [(&str, &str); 5] = [("n", "next"), ("b", "back"), ("m", "fact"), ("q", "quit"), ("?", "help")];
 
 /// The list of commands, one per line.
 pub fn help() -> Vec<String> {

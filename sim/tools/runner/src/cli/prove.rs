@@ -48,7 +48,7 @@ pub fn prove(session: &mut Session<'_, '_>, args: &ProveArgs) -> Outcome {
     let runs = args.runs.unwrap_or(if scenario.has_executables() { COSTLY_RUNS } else { USUAL_RUNS });
     let own = scenario.run(session.registry, seed, Keep::LITTLE).map_err(Error::usage)?.verdict;
     let loose = loosened(session, &scenario)?;
-    let &ProveArgs { before: ref before_name, ref reviewed, ref crashes, ref build, .. } = args;
+    let ProveArgs { before: before_name, reviewed, crashes, build, .. } = args;
     let registry = session.registry;
     let claim = Claim { registry, scenario, loose, own, before, before_name, runs, reviewed, crashes, build };
     let mut proof = Proof::default();

@@ -152,9 +152,9 @@ fn it_goes_to_events_times_and_facts_in_both_directions() {
     let found = check(&mut debugger, "fact fixture.kept");
     assert!(found.iter().any(|line| line.contains("fixture.kept")), "{found:?}");
     let first = debugger.timeline.here.moves;
-    check(&mut debugger, "mark kept");
+    check(&mut debugger, "fact kept");
     assert!(debugger.timeline.here.moves > first);
-    check(&mut debugger, "backmark kept");
+    check(&mut debugger, "backfact kept");
     assert_eq!(debugger.timeline.here.moves, first);
     assert!(debugger.execute("backfact no.such.fact").unwrap_err().contains("no earlier fact"));
     assert_eq!(debugger.timeline.here.moves, first);

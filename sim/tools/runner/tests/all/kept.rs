@@ -1,5 +1,7 @@
 //! A failure stays in the folder of a sweep until it is fixed, and nothing there goes before it is replaced.
 
+#![allow(clippy::disallowed_methods, reason = "the tests read and edit a sweep's files")]
+
 use crate::fixture::{Folder, PASSING, Printed, command, planted, registry, teller_without_defects};
 use contract::Observed;
 use oracles::{DynOracle, OracleKind, Violation};

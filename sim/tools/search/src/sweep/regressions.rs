@@ -16,7 +16,7 @@ pub(super) fn retry(recipes: &[Recipe<'_>], schedule: &Schedule, tallies: &mut [
         if is_swept && has_passed && !tally.is_over() {
             let limit = limit.get_or_insert_with(|| RunLimit::new(options.run_limit));
             let (stored, stop) = (StoredRun::of_file(scenario), &options.interrupted);
-            tally.add_retry(Retry::after_pass(scenario, recipe.registry, &stored, limit, options.threads(), stop));
+            tally.add_retry(&Retry::after_pass(scenario, recipe.registry, &stored, limit, options.threads(), stop));
         }
     }
 }

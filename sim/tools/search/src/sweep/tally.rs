@@ -290,7 +290,7 @@ impl Tally {
     }
 
     /// Adds the runs near a saved failure that has passed. Only one that fails in the same way counts as a run.
-    pub(super) fn add_retry(&mut self, retry: Retry) {
+    pub(super) fn add_retry(&mut self, retry: &Retry) {
         self.nearby_runs = retry.runs;
         self.demanded.retain(|_| !retry.has_reached);
         self.notices.correction.extend(retry.warning());
