@@ -1,3 +1,5 @@
+//! The verifier accepts only commits that are signed with the account's key and continue its chain.
+
 use super::*;
 use atproto::identity::key::SigningKey;
 use atproto::testing::server::repository::{Envelope, Repository, Writes};

@@ -79,6 +79,8 @@ pub(super) fn run(args: &Arguments, catalog: &Catalog) -> Result<ExitCode, Failu
     let listener = runtime.block_on(TcpListener::bind(args.listen));
     let listener = listener.map_err(|error| unable(host::node::cannot_listen(args.listen, &error)))?;
     let (cluster, nodes) = cluster(args, policy.borrow().version, catalog, Arc::clone(&permits))?;
+    // An empty purse would grant the whole budget again.
+    Embedded::refuse_empty_disks(&cluster, &nodes).map_err(|error| ended(error.into()))?;
     let vault = Vault::open(&cluster.data).map_err(|error| unable(error.to_string()))?;
     let gateway = Gateway::new(policy.subscribe(), permits, vault, Connector::from_environment());
     let gateway = gateway.map_err(|error| unable(format!("{error}: install ca-certificates, or set SSL_CERT_FILE")))?;
@@ -89,6 +91,7 @@ pub(super) fn run(args: &Arguments, catalog: &Catalog) -> Result<ExitCode, Failu
     // Requests that are still open report their outcomes as they are dropped.
     drop(runtime);
     std::thread::sleep(PAUSE);
+    nodes.record_disks();
     match nodes.stop() {
         ExitStatus::Stopped => Ok(ExitCode::SUCCESS),
         status => Err(ended(status)),

@@ -58,7 +58,7 @@ fn a_gateway_finds_its_budgets_from_any_directory_or_does_not_start() {
         ("moved", "policy.toml", "already has version 2"),
         ("second", "../moved/policy.toml", "the budgets may be in"),
     ] {
-        let said = site.gateway_in(folder, policy).err().unwrap();
+        let said = site.gateway_in(folder, policy).err().expect(folder);
         assert!(said.contains(why) && said.contains("--cluster"), "{said}");
     }
     fs::rename(at("data"), at("unmounted")).unwrap();

@@ -76,10 +76,17 @@ impl Embedded {
         Ok(embedded)
     }
 
-    /// Notes the nodes' disks beside the data directory, as `cluster up` does. A later start then refuses an empty
-    /// directory, or an older copy.
+    /// Notes the nodes' disks beside the data directory, as `cluster up` does. A later start then refuses an older copy.
     pub fn record_disks(&self) {
         super::identity::last_run::record(&self.cluster);
+    }
+
+    /// Checks before a launch that none of these nodes has lost the disk that [`Embedded::record_disks`] has noted.
+    ///
+    /// # Errors
+    /// If one has, as when a volume is not mounted.
+    pub fn refuse_empty_disks(cluster: &Cluster, names: &[String]) -> Result<(), StartError> {
+        super::identity::last_run::refuse_empty(cluster, names)
     }
 
     /// Whether all nodes are ready.

@@ -35,10 +35,10 @@ impl Expiry {
     }
 
     fn warning_at(self, now: u64) -> Option<String> {
-        let when = match self.0.checked_sub(now).map(|left| left / DAY_SECONDS) {
-            Some(WARNING_DAYS..) => return None,
-            Some(0) => "expires within a day".to_owned(),
-            Some(days) => format!("expires within {} days", days + 1),
+        let when = match self.0.checked_sub(now) {
+            Some(left) if left >= WARNING_DAYS * DAY_SECONDS => return None,
+            Some(..=DAY_SECONDS) => "expires within a day".to_owned(),
+            Some(left) => format!("expires within {} days", left.div_ceil(DAY_SECONDS)),
             None => "has expired".to_owned(),
         };
         let end = jiff::Timestamp::from_second(i64::try_from(self.0).ok()?).ok()?;

@@ -147,7 +147,9 @@ fn random_bytes_are_cleared() {
 #[test]
 fn a_document_with_an_address_needs_trust_or_permission() {
     for (name, file) in files("ask anna@firm.example").into_iter().filter(|(name, _)| *name != "PNG") {
-        assert!(refusal(CONTRACTED, &file).contains("\"addresses\"]"), "{name}");
+        // A quoted file that may not leave counts as a secret of the file around it.
+        let reason = if name == "base64 in gzip" { "secret" } else { "\"addresses\"]" };
+        assert!(refusal(CONTRACTED, &file).contains(reason), "{name}: {}", refusal(CONTRACTED, &file));
         assert_eq!(
             refusal("trust = 'own'", &file) + &refusal("uninspected = ['binary', 'encoded', 'addresses']", &file),
             ""

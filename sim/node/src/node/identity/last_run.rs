@@ -3,9 +3,9 @@
 //! If the whole directory is copied back by hand, its nodes agree with each other, and only this file shows the loss.
 //! It is optional, because its place may be read-only.
 
-use super::{peers, stored};
-use crate::node::{Cluster, folder};
-use contract::admission::{Cookie, Roster};
+use super::{explain, peers, stored};
+use crate::node::{Cluster, Node, StartError, folder};
+use contract::admission::{Cookie, Mismatch, Roster};
 use std::path::PathBuf;
 
 pub(super) fn path(cluster: &Cluster) -> Option<PathBuf> {
@@ -16,6 +16,21 @@ pub(super) fn path(cluster: &Cluster) -> Option<PathBuf> {
 
 pub(super) fn read(cluster: &Cluster) -> Roster {
     path(cluster).and_then(|path| stored::read(&path).ok()?).unwrap_or_default()
+}
+
+/// Refuses an empty disk of one of these nodes, if it had data at the last run.
+pub(crate) fn refuse_empty(cluster: &Cluster, names: &[String]) -> Result<(), StartError> {
+    let last = read(cluster);
+    let had_data = |node: &&Node| Cookie::new(&node.name, None, Roster::default()).mismatch(&last).is_some();
+    let is_empty = |node: &&Node| {
+        let folder = cluster.folder(node);
+        let is_blank = stored::read_cookie(&folder, &node.name).is_ok_and(|cookie| cookie.stamp.is_none());
+        is_blank && !stored::holds_data(&folder.join("disk"))
+    };
+    let ours = cluster.nodes.iter().filter(|node| names.contains(&node.name));
+    let Some(empty) = ours.filter(had_data).find(is_empty) else { return Ok(()) };
+    let witness = path(cluster).unwrap_or_default().display().to_string();
+    Err(explain::rejection(cluster, empty, Mismatch::Missing, &[witness]))
 }
 
 /// Records the folders on this machine, unless they are outdated or disagree.
