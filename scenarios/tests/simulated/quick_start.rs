@@ -91,7 +91,7 @@ fn a_wrong_page_is_rejected() {
         ("```console\necho a", "begins with"),
         ("```sh\nfalse &", "should keep running"),
         ("<!-- run: false -->\n```toml", "expected 0"),
-        ("<!-- ignore: c -->\n```console\n$ echo a\nb", "not in the block"),
+        ("<!-- ignore: z -->\n```console\n$ echo a\nb", "not in the block"),
         (&format!("{prints}```text\na 2 b"), "does not match"),
         (&format!("{prints}```text\na 1 b\nd"), "does not match"),
         (&format!("{prints}<!-- varies: a | x -->\n```text\na x"), "does not match"),

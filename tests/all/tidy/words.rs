@@ -180,6 +180,8 @@ const BANS: [Ban; 7] = [
             ("sim/actor/component/src/roles.rs", "makes each role's table of knobs once, for good"),
             ("sim/simulator/oracles/src/registry.rs", "makes the constant list of optional oracles once"),
             ("actors/outbound/src/patterns/mod.rs", "makes its patterns once, for good"),
+            ("actors/outbound/src/encoded.rs", "builds a constant alphabet once"),
+            ("sim/tools/search/src/sweep/schedule.rs", "sets a sweep's deadline once, for all threads"),
             ("actors/outbound/src/placeholder.rs", "builds two constant searchers once"),
         ],
     },

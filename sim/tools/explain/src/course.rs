@@ -6,13 +6,14 @@
 //!
 //! A pass over executables takes seconds, so the first one records all that a report needs, and usually no other follows.
 
-use crate::nearest::quiet;
-use crate::record::{self, EVENTS_MAX};
 use contract::Time;
 use scenario::engine::{Alarm, End, Engine, Phase};
 use scenario::liveness::Check;
+use scenario::run::Keep;
 use scenario::{Drawn, Registry, Scenario};
 
+/// Maximum number of events recorded per run; of longer runs, the last ones are kept.
+pub(crate) const EVENTS_MAX: usize = 100_000;
 /// How many events are kept after a stall has set in, to show what repeats.
 const TAIL: u64 = 500;
 /// For how many events after healing the onset of a stall is looked for.
@@ -46,7 +47,7 @@ impl Course {
     ) -> Course {
         let is_narrated = scenario.has_executables();
         let mut end = if is_narrated {
-            let mut engine = record::narrating(scenario, registry, drawn).keeping_logs();
+            let mut engine = narrating(scenario, registry, drawn).keeping_logs();
             engine.world_mut().keep_notes(1..u64::MAX);
             engine
         } else {
@@ -128,6 +129,23 @@ impl Course {
     pub fn advance(&self, engine: &mut Engine) {
         if self.is_abridged() || engine.check.as_ref() != self.check() { self.step(engine) } else { engine.advance() }
     }
+}
+
+/// A run that is about to start, and keeps what its model needs.
+pub(crate) fn narrating(scenario: &Scenario, registry: &Registry, drawn: &Drawn) -> Engine {
+    let mut drawn = drawn.clone();
+    drawn.settings.trace_capacity = EVENTS_MAX;
+    drawn.settings.narrate = true;
+    drawn.settings.finder = kernel::Finder(scenario::places::here);
+    scenario.checked_engine(registry, &drawn).recording().recording_firings(EVENTS_MAX as u64)
+}
+
+/// The same run, for when only its verdict is needed.
+pub(crate) fn quiet(drawn: &Drawn) -> Drawn {
+    let mut quiet = drawn.clone();
+    quiet.settings.trace_capacity = Keep::LITTLE.trace;
+    quiet.settings.narrate = false;
+    quiet
 }
 
 pub(crate) fn is_over(engine: &Engine) -> bool {

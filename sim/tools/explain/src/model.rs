@@ -10,6 +10,9 @@ use scenario::file::procedure::Procedure;
 use scenario::{Exit, Verdict};
 use serde::Serialize;
 
+/// Characters kept of the text of a message or fact.
+pub(crate) const TEXT_MAX: usize = 600;
+
 /// The tag of a hosted program's timer. It has only one, for all of its sleeps and timeouts.
 pub(crate) const WAKE_UP: u32 = Alarm::NEXT_JOB - 1;
 

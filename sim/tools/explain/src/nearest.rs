@@ -79,7 +79,10 @@ pub(crate) fn search(
         changes.retain(|change| !matches!(change, Change::Message { .. }));
     }
     for change in changes {
-        if events > EVENTS_MAX || (tried > 0 && scenario.has_executables()) {
+        if tried > 0 && scenario.has_executables() {
+            return Err("executables get one try, and it failed without the likeliest fault too".to_owned());
+        }
+        if events > EVENTS_MAX {
             return Err(format!("the runs are long, and the search ended after {tried}; {}", most(&failures, run)));
         }
         tried += 1;
@@ -116,14 +119,6 @@ fn most(failures: &BTreeMap<String, u64>, run: &Run) -> String {
         let same = run.verdict.signature.as_ref() == Some(signature);
         format!("{count} of {all} fail {}", if same { "in the same way".to_owned() } else { format!("by {signature}") })
     })
-}
-
-/// The same run, for when only its verdict is needed.
-pub(crate) fn quiet(drawn: &Drawn) -> Drawn {
-    let mut quiet = drawn.clone();
-    quiet.settings.trace_capacity = Keep::LITTLE.trace;
-    quiet.settings.narrate = false;
-    quiet
 }
 
 /// What to try: the smallest change first; among equals, those in the causal cone first, then the latest.

@@ -1,8 +1,7 @@
 //! Pairs the invocations of a run's history with their completions.
 
 use crate::changes::shortened;
-use crate::model::{Completion, Deed, Operation, Run};
-use crate::record::TEXT_MAX;
+use crate::model::{Completion, Deed, Operation, Run, TEXT_MAX};
 use contract::history::{COMPLETE, INVOKE};
 use contract::report::ProcessEvent;
 use contract::{Mark, Value};

@@ -1,33 +1,20 @@
 //! Repeats a run with notes and builds its model for a report.
 
-use crate::course::Course;
-use crate::model::{Deed, Effect, Event, Message, Process, Run, WAKE_UP, Window, WindowKind, index, is_hosted};
+use crate::course::{Course, narrating};
+use crate::model::{
+    Deed, Effect, Event, Message, Process, Run, TEXT_MAX, WAKE_UP, Window, WindowKind, index, is_hosted,
+};
 use crate::{changes, idle, operations, touched};
 use contract::plan::{Plan, ProcessPlan, RoleKind};
 use contract::timer::Alarm;
 use contract::{NodeId, Time};
 use kernel::{FaultSpec, Happening, Note, What, World};
-use scenario::engine::Engine;
 use scenario::{Drawn, Registry, Scenario, legible};
 use std::collections::{BTreeMap, BTreeSet};
-
-/// Maximum number of events recorded per run; of longer runs, the last ones are kept.
-pub const EVENTS_MAX: usize = 100_000;
-/// Characters kept of the text of a message or fact.
-pub(crate) const TEXT_MAX: usize = 600;
 
 /// Runs `drawn` with notes.
 pub(crate) fn with_notes(scenario: &Scenario, registry: &Registry, drawn: &Drawn) -> Run {
     along(&Course::whole(scenario, registry, drawn), scenario, registry, drawn)
-}
-
-/// A run that is about to start, and keeps what its model needs.
-pub(crate) fn narrating(scenario: &Scenario, registry: &Registry, drawn: &Drawn) -> Engine {
-    let mut drawn = drawn.clone();
-    drawn.settings.trace_capacity = EVENTS_MAX;
-    drawn.settings.narrate = true;
-    drawn.settings.finder = kernel::Finder(scenario::places::here);
-    scenario.checked_engine(registry, &drawn).recording().recording_firings(EVENTS_MAX as u64)
 }
 
 /// Records the events of a course. Repeats them unless the course has their notes.

@@ -1,7 +1,7 @@
 //! The content of a report, before it is rendered.
 
 use crate::causes::{self, Slice};
-use crate::course::Course;
+use crate::course::{Course, quiet};
 use crate::deciding::Curve;
 use crate::difference::{self, Difference};
 use crate::faults::{self, Fault};
@@ -95,8 +95,7 @@ impl Report {
     /// The end of the explained run, with its logs. For executables, call it before the story is made, which saves a run.
     pub fn ended(&self, scenario: &Scenario, registry: &Registry, drawn: &Drawn) -> Ended {
         let kept = self.kept_course().as_ref().map(|course| course.end.clone());
-        let mut engine =
-            kept.unwrap_or_else(|| scenario.checked_engine(registry, &nearest::quiet(drawn)).keeping_logs());
+        let mut engine = kept.unwrap_or_else(|| scenario.checked_engine(registry, &quiet(drawn)).keeping_logs());
         engine.explains = false;
         engine.run()
     }
@@ -130,7 +129,7 @@ impl Report {
             return self;
         }
         let course = Course::abridged(scenario, registry, drawn);
-        let start = scenario.checked_engine(registry, &nearest::quiet(drawn));
+        let start = scenario.checked_engine(registry, &quiet(drawn));
         self.curve = Curve::along(scenario, &course, &start, drawn.seed);
         if let Some((event, ..)) = self.curve.as_ref().and_then(|curve| curve.deciding(&self.failing))
             && self.sites.iter().all(|site| site.event != event)

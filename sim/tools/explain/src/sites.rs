@@ -6,8 +6,8 @@
 use crate::causes::Slice;
 use crate::changes;
 use crate::course::Course;
+use crate::course::quiet;
 use crate::model::{Deed, Effect, Run};
-use crate::nearest::quiet;
 use contract::ProcessId;
 use contract::report::Style;
 use kernel::What;

@@ -4,7 +4,7 @@
 //! of the string table that no sample refers to. That keeps the format: recordings without them stay readable.
 
 use super::Samples;
-use crate::record::EVENTS_MAX;
+use crate::course::EVENTS_MAX;
 use kernel::{Note, World};
 use std::collections::BTreeMap;
 use xxhash_rust::xxh3::xxh3_64_with_seed;

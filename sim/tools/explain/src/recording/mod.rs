@@ -13,7 +13,7 @@ pub use compare::Divergence;
 pub use file::{MAGIC, Refused};
 pub use sample::{Deeds, Sample, Samples};
 
-use crate::record::EVENTS_MAX;
+use crate::course::EVENTS_MAX;
 use contract::plan::PlanError;
 use scenario::registry::Registry;
 use scenario::run::Keep;

@@ -86,7 +86,7 @@ fn from_repetition(
     first: u64,
     subject: &mut Subject,
 ) -> Vec<Watched> {
-    let mut drawn = crate::nearest::quiet(drawn);
+    let mut drawn = crate::course::quiet(drawn);
     drawn.settings.narrate = true;
     let mut engine = scenario.checked_engine(registry, &drawn);
     engine.world_mut().keep_notes(run.left_out + 1..run.left_out + 1 + run.events.len() as u64);

@@ -63,7 +63,7 @@ impl Session<'_, '_> {
         let Ok(real) = path.canonicalize() else { return false };
         let contains = |folder: &&Path| folder.canonicalize().is_ok_and(|folder| real.starts_with(folder));
         let is_result = || match path.extension().and_then(|it| it.to_str()) {
-            Some("html" | "json" | "md" | "recording" | "xml") => true,
+            Some("html" | "json" | "jsonl" | "md" | "recording" | "xml") => true,
             _ => Scenario::load(&path.to_string_lossy(), self.registry).is_ok_and(|it| it.saved_seed().is_some()),
         };
         let has_contents = real.metadata().is_ok_and(|it| it.is_file() && it.len() > 0);

@@ -89,7 +89,9 @@ pub fn replay(session: &mut Session<'_, '_>, args: &ReplayArgs) -> Outcome {
     let (mut word, mut sentence) = compare(&earlier.run, verdict);
     let retry = if word == "gone" { retry(session, &earlier, args)? } else { Retry::default() };
     if let Some((near, _)) = &retry.failure {
-        return report_nearby(session, args, near, seed, &retry);
+        let exit = report_nearby(session, args, near, seed, &retry);
+        run::report_correction(session, &earlier.run, verdict, args.json);
+        return exit;
     } else if word == "gone" {
         (word, sentence) = (if retry.is_incomplete { "unknown" } else { word }, retry.sentence());
     }

@@ -252,7 +252,10 @@ fn the_schema_and_the_list_name_everything_of_the_registry() {
         Some(kernel::FaultKind::ALL.len())
     );
     assert_eq!(schema["additionalProperties"], false);
-    assert_eq!((&schema["if"]["required"][0], &schema["else"]["required"][0]), (&"like".into(), &"nodes".into()));
+    assert_eq!(
+        (&schema["if"]["required"][0], &schema["else"]["anyOf"][0]["required"][0]),
+        (&"like".into(), &"nodes".into())
+    );
     let list: Value = serde_json::from_str(&command(&registry(), &["list", "--json"]).out).unwrap();
     assert_eq!(list["roles"][0]["knobs"][1]["default"], 250_000_000);
     assert_eq!(list["oracles"][0]["invariants"][0], "K1");

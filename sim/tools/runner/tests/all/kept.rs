@@ -44,8 +44,9 @@ struct Project {
 impl Project {
     fn new(name: &str) -> Project {
         let folder = Folder::new(name);
-        let file =
-            folder.write("a.toml", &PASSING.replace("\"promise\"", "\"fragile\"").replace("200ms..2s", "200ms..8s"));
+        // Each seed has the fault, and passes only if that comes too late.
+        let text = PASSING.replace("\"promise\"", "\"fragile\"").replace("200ms..2s", "200ms..8s");
+        let file = folder.write("a.toml", &format!("swarm.faults = false{text}"));
         let exit = |seed: &u64| command(&fragile::<false>(), &["run", &file, "--seed", &seed.to_string()]).exit;
         let first = |wanted| (0..200).find(|seed| exit(seed) == wanted).unwrap();
         let (bad, good) = (first(Exit::Violated), first(Exit::Passed));

@@ -105,7 +105,8 @@ fn a_cured_defect_is_gone() {
     let (exit, object) = replayed(&cured, &recording);
     assert_eq!((exit, &object["failure"]), (Exit::Passed, &"gone".into()), "{object}");
     assert_eq!(object["divergence"]["field"], "disk calls");
-    assert!(command(&cured, &["replay", &recording]).out.contains("it no longer fails\nthe fingerprint differs"));
+    let said = command(&cured, &["replay", &recording]).out;
+    assert!(said.contains("it no longer fails, neither") && said.contains("the fingerprint differs"), "{said}");
     drop(folder);
 }
 
@@ -126,7 +127,8 @@ fn a_sweep_and_a_search_for_the_smallest_record_as_well() {
         assert_eq!((exit, &object["failure"], &object["divergence"]), (Exit::Violated, &"same".into(), &Value::Null));
     }
     let small = Recording::decode(&std::fs::read(&small).unwrap()).unwrap();
-    assert_eq!((small.text, small.path), (std::fs::read_to_string(&out).unwrap(), out));
+    assert!(std::fs::read_to_string(&out).unwrap().contains("shrunk_from") && small.path == out);
+    assert!(!small.text.contains("shrunk_from"), "a recording needs no other scenario: {}", small.text);
 }
 
 #[test]

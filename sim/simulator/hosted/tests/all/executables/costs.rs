@@ -98,7 +98,7 @@ fn fragile(fault: &str, steps: u32) -> Project {
         expect.oracles = ['counter_of_runs']
         fault = [{{ kind = '{fault}', target = 'server', at = '2s', lasts = '10ms' }}]
         nodes.server = 1
-        workload = [{{ name = 'client', rate = 100 }}]
+        workload = [{{ name = 'client' }}]
         program.client = {{ path = '/bin/sh', args = ['-c', 'while read step; do :; done </dev/steps; sleep 4'] }}
         program.server.path = '/bin/sh'
         program.server.args = ['-c', 'if test -e f; then {condition} || kill -ABRT $$; else : >f; sync; echo x >f; fi; sleep 99']"
@@ -207,7 +207,8 @@ fn one_ctrl_c_ends_every_phase_and_leaves_the_failure() {
 #[test]
 fn a_refused_resumption_leaves_the_report() {
     let project = Project::of(
-        "project = '.'\nprogram.client.step = 'sh step.sh'\nprogram.web.command = 'sleep 99'\nlimits.requests = 1",
+        "project = '.'\nprogram.client.step = 'sh step.sh'\nprogram.web.command = 'sleep 99'\nlimits.requests = 1
+        expect.oracles = ['convergence']",
     );
     let (project, sweep) = (project.with("step.sh", "true"), "sweep @/test.toml --seeds 1..2 --out @/out --resume");
     project.expect(Exit::Passed, sweep);

@@ -92,16 +92,16 @@ fn a_store_that_syncs_survives_faults_and_repeats_on_any_number_of_jobs() {
 fn a_missing_sync_is_found_shrunk_and_explained_and_a_replay_names_a_changed_file() {
     let project = Project::new("lazy", &["power_loss"]);
     let found = project.expect(Exit::Violated, "sweep @/test.toml --seeds 0..8");
-    assert!(found.contains("runs: unsynced-name (ext4, xfs, btrfs)"), "{found}");
+    assert!(found.contains("needs: an unsynced creation, rename or removal is lost"), "{found}");
     let token = found.split_whitespace().find(|word| word.starts_with("SP3:")).unwrap();
     project.expect(Exit::Passed, &format!("shrink {token} --effort 0 --out @/small.toml"));
     assert!(project.expect(Exit::Violated, "replay @/small.toml").contains("it still fails the same way"));
     let story = project.expect(Exit::Violated, "explain @/small.toml --out @/page.html");
-    for expected in ["rename /new -> /log", "warning: there is no log", "store.c:", "this run had ext4"] {
+    for expected in ["rename /new -> /log", "warning: there is no log", "store.c:"] {
         assert!(story.contains(expected), "{expected}: {story}");
     }
     assert!(
-        fs::read_to_string(project.0.path().join("page.html")).unwrap().contains("possible on ext4, xfs and btrfs")
+        fs::read_to_string(project.0.path().join("small.toml")).unwrap().contains("possible on ext4, xfs and btrfs")
     );
     assert!(!project.expect(Exit::Violated, &format!("replay {token}")).contains("has changed"));
     fs::File::options().append(true).open(project.0.path().join("store")).unwrap().write_all(b"!").unwrap();
