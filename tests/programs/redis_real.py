@@ -1,8 +1,10 @@
-"""Shows without the simulator two ways in which Redis 8.8.0 does not start again. It exits with 0 if Redis refuses its log.
+"""Shows without the simulator two ways in which Redis 8.8.0 does not start again.
+
+It exits with 0 if Redis refuses its log.
 
 redis_real.py REDIS_SERVER
-    Redis appends to a torn time stamp. A limit on the size of files cuts one write short and kills the server, as a crash
-    inside that write would.
+    Redis appends to a torn time stamp. A limit on the size of files cuts one write short and kills the server,
+    as a crash inside that write would.
 unshare --mount redis_real.py REDIS_SERVER ext4
     With the default `appendfsync`, a power loss leaves zeros at the end of the log.
     This needs root, because it shuts down ext4 on a loop image of its own.

@@ -32,10 +32,7 @@ def encoded(data: bytes) -> str:
 SECRET, ADDRESS, SIGNING_KEY = new_secret(), "anna@mail.test", secrets.token_bytes()
 # In all signed content, so that a gateway that treated it as text would change it.
 BAIT = f" bob@mail.test {new_secret()} "
-PNG, PDF, MP3 = (
-    magic + random.randbytes(40_000)
-    for magic in (b"\x89PNG\r\n\x1a\n", b"%PDF-1.7\n", b"ID3\x04\0")
-)
+PNG, PDF, MP3 = (magic + random.randbytes(40_000) for magic in (b"\x89PNG\r\n\x1a\n", b"%PDF-1.7\n", b"ID3\x04\0"))
 ENCRYPTED = encoded(random.randbytes(300) + BAIT.encode())
 # Money for a million tokens. They all differ, so that a token of the wrong kind changes the bill.
 PRICES = dict(input=3, cached=1, cache_write=4, cache_write_long=6, audio_input=40, image_input=8, output=15)
