@@ -43,8 +43,10 @@ pub(crate) fn sentence(run: &Run, index: usize) -> String {
     }
     let events: Vec<&Event> = run.events.iter().filter(|event| event.met.contains(&index)).collect();
     let mut did = messages(run, index, &events);
-    let ended: Vec<&str> =
+    let mut ended: Vec<&str> =
         events.iter().filter(|event| event.what == What::Crash).map(|event| run.place(event)).collect();
+    // A fault can end a process again after its restart.
+    ended.dedup();
     if !ended.is_empty() {
         did.push(format!("ended {}", listed(&ended)));
     }

@@ -365,7 +365,10 @@ function drawTimes(pen, made, ink, first, last) {
     lastText = row.y;
     pen.font = "11px " + ink.mono;
     pen.fillStyle = ink.faint;
-    pen.fillText(made.isNarrow ? seconds(row.t).slice(0, -4).slice(0, 7) : seconds(row.t), made.gutter - (made.isNarrow ? 7 : 12), row.y);
+    // A time of many hours loses its last digits, since the gutter would cut off its first.
+    const digits = seconds(row.t).slice(0, -1);
+    const time = made.isNarrow ? digits.slice(0, -3).slice(0, 7) : digits.slice(0, 11) + "s";
+    pen.fillText(time, made.gutter - (made.isNarrow ? 7 : 12), row.y);
   }
   pen.textAlign = "left";
 }

@@ -67,7 +67,7 @@ function scenario(it, index) {
     element("details", {}, element("summary", {}, it.scenario), table(["fault", "asked", "fired"], faults), table(["fact, rarest first", "runs"], marks)),
     element("span", { className: !it.runs || blames[it.blame] ? "warn" : tone(it.verdict) }, blames[it.blame]?.label ?? (it.runs ? it.verdict.replace("_", " ").replace("vacuous", "inconclusive") : "not run")),
     number(it.runs), number(it.excused), number(it.vacuous), number(marks.length),
-    number(sum(Object.values(it.faults).map((count) => count.fired))), speeds[index] ? number(speeds[index]) : "–",
+    number(sum(Object.values(it.faults).map((count) => count.fired))), speeds[index] ? speeds[index].toLocaleString("en", { maximumSignificantDigits: 3 }) : "–",
   ];
 }
 
