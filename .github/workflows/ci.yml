@@ -32,7 +32,7 @@ jobs:
       - uses: actions/checkout@v5
         with: { persist-credentials: false }
       - uses: actions/setup-node@v6
-        with: { node-version: 22 }
+        with: { node-version: 26 }
       - name: prepare git and Rust
         run: |
           # The checkout's folder belongs to the runner's user, not to root.

@@ -7,7 +7,7 @@ set -euo pipefail
 package=example
 [[ ! -f Cargo.toml ]] || package=$(sed -n 's/^name = "\(.*\)"/\1/p' Cargo.toml)
 export CARGO_MANIFEST_DIR=$PWD CARGO_PKG_NAME=$package
-out=target/debug/deps
+out=target/debug/build/guide/0/out
 mkdir -p $out
 flags=(--edition 2024 -C debuginfo=line-tables-only --cfg 'feature="planted"' -L "$out")
 while read -r library; do

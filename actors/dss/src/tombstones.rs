@@ -41,7 +41,7 @@ pub(crate) fn prune(mut tombstones: Vec<Row>, swept: u64) -> Vec<Transaction> {
     tombstones.truncate(tombstones.len().saturating_sub(KEPT));
     tombstones.retain(|row| row.modified <= swept);
     let mut transactions = Vec::new();
-    for rows in tombstones.chunks_exact(PRUNED_AT_ONCE) {
+    for rows in tombstones.as_chunks::<PRUNED_AT_ONCE>().0 {
         let then = rows.iter().map(|row| Step::Delete(Keys::One(row.key.clone()))).collect();
         transactions.push(Transaction { then, ..Transaction::default() });
     }

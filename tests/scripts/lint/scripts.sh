@@ -53,7 +53,7 @@ fi
 
 # eslint's configuration is always one of them, and is not worth making everybody install Node.js.
 if ((${#javascript[@]} > 1)); then
-    command -v npm >/dev/null || fail "eslint needs Node.js 20.19 or later, with npm"
+    command -v npm >/dev/null || fail "eslint needs Node.js 26, with npm"
     if ! cmp -s tests/scripts/lint/package.json "$linters/eslint/installed"; then
         mkdir -p "$linters/eslint"
         cp tests/scripts/lint/package.json "$linters/eslint"

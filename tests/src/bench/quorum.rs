@@ -202,9 +202,9 @@ pub const MARK_EVERY: u64 = 1_000;
 /// The record that a client sends as number `serial`.
 pub fn record(client: u32, serial: u64) -> Record {
     let mut bytes = [0; RECORD_BYTES];
-    for (number, word) in bytes.chunks_exact_mut(8).enumerate() {
+    for (number, word) in bytes.as_chunks_mut::<8>().0.iter_mut().enumerate() {
         let filler = (serial << 8 | u64::from(client)).wrapping_mul(0x9e37_79b9_7f4a_7c15).rotate_left(number as u32);
-        word.copy_from_slice(&filler.to_le_bytes());
+        *word = filler.to_le_bytes();
     }
     bytes.as_slice().into()
 }

@@ -166,7 +166,7 @@ mod tests {
                 let mut written = Vec::new();
                 put_unsigned(value, &mut written);
                 assert_eq!(Reader::new(&written).unsigned(), Some(value));
-                assert_eq!(Reader::new(&spelt(value)).unsigned(), Some(value).filter(|_| value == least));
+                assert_eq!(Reader::new(&spelt(value)).unsigned(), (value == least).then_some(value));
             }
         }
     }

@@ -88,7 +88,7 @@ fn escape(text: &[u8]) -> Option<Escape> {
 
 fn percent(text: &[u8]) -> Option<Escape> {
     let mut bytes = [0; 4];
-    for (at, digits) in text.chunks_exact(3).take(4).enumerate() {
+    for (at, digits) in text.as_chunks::<3>().0.iter().take(4).enumerate() {
         bytes[at] = hex(digits.strip_prefix(b"%")?)? as u8;
         if let Ok(decoded) = str::from_utf8(&bytes[..=at]) {
             return Some(Escape { meaning: decoded.chars().next(), length: 3 * (at + 1) });

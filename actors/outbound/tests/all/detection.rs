@@ -33,7 +33,7 @@ fn secrets_are_removed_in_each_form_and_harmless_forms_stay() {
             let left = left(&sample.text);
             assert!(!sample.secrets.is_empty() || left == sample.text, "line {}: {left}", form.line);
             let mut parts =
-                sample.secrets.iter().flat_map(|secret| sample.text.as_bytes()[secret.clone()].chunks_exact(4));
+                sample.secrets.iter().flat_map(|secret| sample.text.as_bytes()[secret.clone()].as_chunks::<4>().0);
             parts.any(|part| left.contains(str::from_utf8(part).unwrap()))
         });
         // A short random value sometimes looks like a word.

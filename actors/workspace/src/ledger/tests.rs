@@ -313,7 +313,8 @@ fn a_salvage_keeps_every_event_that_the_damage_missed() {
             let damaged = disk.bytes(LEDGER).to_vec();
             let salvaged = run(&mut disk, 1, |turn| salvage(turn, &paths())).unwrap().unwrap();
             let (first, last) = (from / line, (to - 1) / line);
-            assert_eq!(salvaged.lost, [first as u64 + 1..=last as u64 + 1], "{from}..{to}");
+            let lost = first as u64 + 1..=last as u64 + 1;
+            assert_eq!(salvaged.lost, [lost], "{from}..{to}");
             assert_eq!(disk.bytes(&format!("w/{}", salvaged.copy)), damaged);
             assert_eq!(write(&mut disk, None, &["i"]).unwrap().first, 9);
             let mut expected = ["a", "b", "c", "d", "e", "f", "g", "h", "i"];

@@ -252,7 +252,7 @@ fn remove_listed(turn: &mut Turn<'_>, paths: &Paths, id: &str, manifest: &str) -
 fn sources(turn: &mut Turn<'_>, paths: &Paths) -> Step<Vec<String>> {
     let mut found = Vec::new();
     for name in ["events.jsonl", "format.json"] {
-        if turn.stat(&format!("{}/{name}", &paths.root))?.is_some() {
+        if turn.stat(&format!("{}/{name}", paths.root))?.is_some() {
             found.push(name.to_owned());
         }
     }

@@ -45,9 +45,9 @@ impl<S: Service> Alone<S> {
         let arrived = Arrived::from_payload(Box::new(asked)).map_err(|refused| format!("{refused:?}"))?;
         let mut sent = self.run(disk, |serving, ctx| serving.on_message(ME, arrived, ctx))?;
         loop {
-            let sent_back =
+            let mut sent_back =
                 sent.into_iter().filter_map(|payload| payload.into_any().downcast::<ReplyMessage<Q>>().ok());
-            if let Some(answered) = sent_back.filter(|answered| answered.id == self.asked).last() {
+            if let Some(answered) = sent_back.rfind(|answered| answered.id == self.asked) {
                 return Ok(Some(answered.answer));
             }
             let Some(more) = self.next_timer(disk)? else { return Ok(None) };

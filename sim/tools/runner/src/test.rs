@@ -189,8 +189,9 @@ fn kinds(tally: &Tally) -> Vec<String> {
 /// Where a test's reports go: beside what Cargo builds, and apart from those of tests that run at the same time.
 fn folder(test: &str) -> PathBuf {
     let program = std::env::current_exe().unwrap_or_default();
-    let deps = program.ancestors().find(|folder| folder.ends_with("deps"));
-    let target = deps.and_then(|deps| deps.parent()?.parent()).unwrap_or(Path::new("target"));
+    // Cargo puts a test's program in TARGET/PROFILE/build/PACKAGE/HASH/out.
+    let build = program.ancestors().nth(4).filter(|folder| folder.ends_with("build"));
+    let target = build.and_then(|build| build.parent()?.parent()).unwrap_or(Path::new("target"));
     // Cargo appends a hash to the name.
     let name = program.file_stem().unwrap_or_default().to_string_lossy();
     let name = name.rsplit_once('-').map_or(&*name, |(name, _)| name);

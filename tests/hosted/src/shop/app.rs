@@ -5,7 +5,6 @@ use axum::Router;
 use axum::extract::{Path, State};
 use axum::http::StatusCode;
 use axum::routing::post;
-use rand::Rng;
 use std::collections::HashSet;
 use std::io;
 use std::ops::Range;
@@ -71,6 +70,6 @@ pub async fn pay(host: &str, keys: Range<u64>) -> reqwest::Result<()> {
 }
 
 async fn pause(millis: Range<u64>) {
-    let millis = rand::thread_rng().gen_range(millis);
+    let millis = rand::random_range(millis);
     tokio::time::sleep(Duration::from_millis(millis)).await;
 }

@@ -353,7 +353,7 @@ impl<M: Memory> Interpreter<M> {
 
     /// The aligned word that contains these bytes. `None` if there is none, or if the access would fault.
     fn word(&mut self, first: u64, bytes: usize, is_write: bool) -> Option<&mut Value> {
-        let address = Some(first & !7).filter(|_| first % 8 + bytes as u64 <= 8)?;
+        let address = (first % 8 + bytes as u64 <= 8).then_some(first & !7)?;
         let at = self.words.iter().position(|word| word.address == address).unwrap_or(self.words.len());
         if at == self.words.len() {
             let original = Value::of(u64::from_le_bytes(self.memory.load(address).filter(|_| at < WORDS_MAX)?));

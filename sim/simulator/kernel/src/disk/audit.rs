@@ -80,7 +80,7 @@ impl FileSystem {
         // Programs see absolute paths, and actors relative ones.
         let root = if self.is_metered() { "/" } else { "" };
         let path = self.path_of(ino).map(|path| {
-            let parts: Vec<&str> = Some(&*path).filter(|_| ino != ROOT).into_iter().chain(name).collect();
+            let parts: Vec<&str> = (ino != ROOT).then_some(&*path).into_iter().chain(name).collect();
             format!("{root}{}", parts.join("/"))
         });
         let first_use = Uses { first_at: Time(at), last_at: Time(at), paths: BTreeSet::new() };

@@ -32,8 +32,8 @@ impl Actor for Store {
         // A record that was not finished was not acknowledged.
         disk.truncate(file, (bytes.len() / RECORD * RECORD) as u64)?;
         let mut known = BTreeSet::new();
-        for record in bytes.as_chunks::<8>().0.chunks_exact(2) {
-            let [number, at] = [record[0], record[1]].map(u64::from_le_bytes);
+        for record in bytes.as_chunks::<8>().0.as_chunks::<2>().0 {
+            let [number, at] = record.map(u64::from_le_bytes);
             known.insert(number);
             if at > now.0 {
                 ctx.mark(broken("the node's clock went back", at, now.0));

@@ -87,7 +87,7 @@ impl Verdict {
             End::Converged | End::Hopeless => {
                 // A regression test keeps only what its bug needs, and an unrecoverable run ends early.
                 let is_exempt = scenario.is_saved_run(seed) || *end == End::Hopeless;
-                verdict.vacuous(scenario, judge, Some(tested).filter(|_| !is_exempt));
+                verdict.vacuous(scenario, judge, (!is_exempt).then_some(tested));
                 verdict.warnings.extend(judge.warning().map(str::to_owned));
             }
         }

@@ -167,7 +167,7 @@ pub(crate) fn suspect(
     let coverage = Coverage { tried: all.iter().filter(|it| it.similar.tried == 1).count(), all: all.len() };
     all.retain(|it| it.similar.tried == 1 && it.similar.failed == 0);
     for it in &mut all {
-        let repair = Some(it.edit).filter(|_| edits == Edits::Repairs);
+        let repair = (edits == Edits::Repairs).then_some(it.edit);
         it.similar = Similar { change: it.similar.change, coverage, repair, ..Similar::default() };
     }
     // Near runs are cheap, and sort out the changes that only move the timing. Those of the origin need more of the system,

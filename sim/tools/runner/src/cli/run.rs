@@ -156,7 +156,7 @@ pub fn known_disk_needs(
     if let Some(kept) = Diagnosis::kept(path.as_ref(), verdict) {
         return kept.needs;
     }
-    let mut verdict = Some(verdict).filter(|_| !scenario.has_executables())?.clone();
+    let mut verdict = (!scenario.has_executables()).then_some(verdict)?.clone();
     limit.diagnose_disk(scenario, session.registry, &mut verdict, None);
     verdict.disk
 }

@@ -276,7 +276,7 @@ proptest! {
         let mut lying = recording;
         match which {
             0 => lying.samples.every = 0,
-            1 => lying.samples.words.truncate(0),
+            1 => lying.samples.words.clear(),
             2 => lying.samples.all[0].disk.words = vec![0; 9],
             3 => lying.events = lying.samples.first - 1,
             _ => lying.samples.first = u64::MAX,

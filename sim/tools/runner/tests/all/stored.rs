@@ -97,7 +97,7 @@ fn a_token_of_any_version_replays_and_names_the_correction_if_its_run_differs() 
         assert!(explained.contains(token_of(&run)), "{explained}");
         let changed = command(&registry(), &["replay", &format!("{prefix}:{other}{end}")]);
         let expected = format!("(behaviour {then} then, 11 now), which may be why its events differ");
-        assert_eq!(notice(&changed), Some(&*expected).filter(|_| then < 11));
+        assert_eq!(notice(&changed), (then < 11).then_some(&*expected));
         assert_eq!(changed.out.contains("the code or the scenario has changed"), then == 11, "{}", changed.out);
     }
 }
@@ -116,7 +116,7 @@ fn a_recording_has_the_stamp_of_the_simulator_that_made_it() {
             std::fs::write(&path, recording.encode().unwrap()).unwrap();
             let printed = command(&registry(), &["replay", &path]);
             let expected = format!("(behaviour {then} then, 11 now), which may be why its events differ");
-            assert_eq!(notice(&printed), Some(&*expected).filter(|_| then < 11 && fingerprint == 1));
+            assert_eq!(notice(&printed), (then < 11 && fingerprint == 1).then_some(&*expected));
             assert_eq!((printed.exit, &*printed.err), (Exit::Violated, ""));
         }
     }

@@ -262,7 +262,7 @@ fn element(parent: Option<&str>, name: &str, tag: &str) -> Result<(), String> {
         return Err(format!("<{name}> stands in {parent:?}"));
     }
     let parts: Vec<&str> = tag[name.len()..].split('"').collect();
-    let attributes = || parts.chunks_exact(2).map(|pair| (pair[0].trim().trim_end_matches('='), pair[1]));
+    let attributes = || parts.as_chunks::<2>().0.iter().map(|pair| (pair[0].trim().trim_end_matches('='), pair[1]));
     if !attributes().map(|(key, _)| key).eq(required.iter().copied()) {
         return Err(format!("<{tag}> has not exactly {required:?}"));
     }

@@ -300,7 +300,7 @@ impl Net {
             (SOL_SOCKET, libc::SO_RCVTIMEO) => options.read_timeout = timeout(value)?,
             (SOL_SOCKET, libc::SO_SNDTIMEO) => options.write_timeout = timeout(value)?,
             (SOL_SOCKET, libc::SO_LINGER) => {
-                options.linger_seconds = Some(i32::from_ne_bytes(field(value, 1)?)).filter(|_| number != 0);
+                options.linger_seconds = (number != 0).then_some(i32::from_ne_bytes(field(value, 1)?));
             }
             // Linux doubles the size, to allow for its bookkeeping.
             (SOL_SOCKET, libc::SO_SNDBUF | libc::SO_RCVBUF) => {

@@ -256,7 +256,7 @@ impl File {
         for (nth, probe) in self.probes.iter().enumerate() {
             let outer = probe.within.and_then(|outer| outermost[outer]);
             let is_named = probe.kind != Kind::Block || self.lines.values().any(|it| *it == nth);
-            outermost.push(outer.or(Some(nth).filter(|_| is_named)).filter(|_| probe.count == 0));
+            outermost.push(outer.or(is_named.then_some(nth)).filter(|_| probe.count == 0));
         }
         let lines = |nth: usize| self.lines.values().filter(|it| outermost[**it] == Some(nth)).count();
         let gaps = self.probes.iter().enumerate().filter(|(nth, _)| outermost[*nth] == Some(*nth));

@@ -60,7 +60,7 @@ mod tests {
             let lower = [(); 5].map(|()| parts[random.below(parts.len())]).concat();
             assert_eq!(Record::from_name(&lower), None);
             let stand_in = StandIn { inode: random.bits(), borrows: random.one_in(2) };
-            let record = Record { lower, stand_in: Some(stand_in).filter(|_| !random.one_in(3)) };
+            let record = Record { lower, stand_in: (!random.one_in(3)).then_some(stand_in) };
             let path = record.path();
             let (folder, name) = path.rsplit_once('/').unwrap();
             assert_eq!((folder, Record::from_name(name)), (RECORDS_FOLDER, Some(record)));
