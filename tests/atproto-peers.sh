@@ -1,13 +1,13 @@
 #!/bin/sh
 # Runs beside the AT Protocol's own server and client (@atproto/pds and @atproto/sync, from npm) while accounts write, change their names
-# and are deleted. Needs Node.js 20.
+# and are deleted. Needs Node.js 26.
 #
 #   server --> a follower that runs all the time, and one that is killed again and again
 #          \-> our relay, which is killed, too --> the protocol's client
 #                      \-> replays, in which nothing that was deleted may come
 #                      \-> the archive, which must equal the server again after a gap
 set -eu
-command -v npm > /dev/null || { echo "npm is missing: install Node.js 20" >&2; exit 1; }
+command -v npm > /dev/null || { echo "npm is missing: install Node.js 26" >&2; exit 1; }
 target=$(realpath "${CARGO_TARGET_DIR:-target}")
 stormproof=$target/release/stormproof
 peers=$target/atproto-peers

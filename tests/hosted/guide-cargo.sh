@@ -12,8 +12,11 @@ mkdir -p $out
 flags=(--edition 2024 -C debuginfo=line-tables-only --cfg 'feature="planted"' -L "$out")
 while read -r library; do
     name=${library##*/lib}
-    flags+=(--extern "${name%-*}=$library" -L "dependency=${library%/*}")
+    flags+=(--extern "${name%-*}=$library")
+    built=${library%/*/*/out/*}
 done <<<"$GUIDE_LIBRARIES"
+# Cargo gives each of their dependencies a folder of its own.
+for folder in "$built"/*/*/out; do flags+=(-L "dependency=$folder"); done
 
 # Usage: compile OUTPUT SOURCE [FLAG]...
 compile() {

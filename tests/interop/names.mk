@@ -26,11 +26,11 @@ interop/etcd: ## Compares our replies with etcd's, and runs etcdctl and Rust and
 	cargo build --release --locked --features grpc
 	python3 -B tests/interop/etcd/peers.py $(TARGET)/release/stormproof $(TARGET)
 
-interop/atproto: ## Runs our relay between the AT Protocol's own server and client (from npm), and kills it; needs Node.js 20.
+interop/atproto: ## Runs our relay between the AT Protocol's own server and client (from npm), and kills it; needs Node.js 26.
 	cargo build --release --locked
 	tests/atproto-peers.sh
 
-interop/outbound: $(LINTERS)/installed ## Runs OpenAI's and Anthropic's clients through the gateway, kills it, and checks its charges; needs Python 3.11 and Node.js 20.
+interop/outbound: $(LINTERS)/installed ## Runs OpenAI's and Anthropic's clients through the gateway, kills it, and checks its charges; needs Python 3.11 and Node.js 26.
 	cargo build --release --locked
 	python3 -B tests/interop/outbound/peers.py $(TARGET)
 	$(TARGET)/outbound/venv/bin/python -B tests/interop/vendors/conversations.py $(TARGET)/release/stormproof $(TARGET)/outbound/charges.html

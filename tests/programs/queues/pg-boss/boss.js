@@ -1,7 +1,7 @@
 // What the web server and the worker share: their connection to the queue.
 const { setTimeout: sleep } = require("node:timers/promises");
 const { Pool } = require("pg");
-const PgBoss = require("pg-boss");
+const { PgBoss } = require("pg-boss");
 
 // By default, pg waits for ever for a reply from a machine that has lost its power.
 const database = { host: "db", user: "postgres", connectionTimeoutMillis: 10000, query_timeout: 10000 };
