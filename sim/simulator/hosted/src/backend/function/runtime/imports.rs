@@ -31,8 +31,8 @@ const SHARED: &str = "_Unwind_* __errno_location __ctype_* __stack_chk_fail __li
     __cmsg_nxthdr __fdelt_chk __explicit_bzero_chk pthread_barrier* sem_clockwait sem_getvalue \
     strerror_r __xpg_strerror_r gai_strerror gnu_get_libc_version getpagesize uselocale \
     htonl htons ntohl ntohs inet_ntop inet_pton sigaddset sigdelset sigemptyset sigfillset sigismember _setjmp longjmp \
-    pthread_attr_destroy pthread_attr_get* pthread_attr_init pthread_attr_setdetachstate pthread_attr_setstacksize \
-    pthread_cond* pthread_mutex* pthread_rwlock* pthread_once pthread_equal pthread_spin_* \
+    pthread_attr_destroy pthread_attr_get* pthread_attr_setdetachstate pthread_attr_setguardsize \
+    pthread_attr_setstacksize pthread_cond* pthread_mutex* pthread_rwlock* pthread_once pthread_equal pthread_spin_* \
     sem_destroy sem_init sem_post sem_timedwait sem_trywait sem_wait \
     posix_spawnattr_*";
 
@@ -140,6 +140,7 @@ fn function(name: &str) -> Option<usize> {
         "opendir" => directories::opendir,
         "posix_fallocate" => wrappers::posix_fallocate,
         "posix_memalign" => heap::posix_memalign,
+        "pthread_attr_init" => threads::pthread_attr_init,
         "pthread_create" => threads::pthread_create,
         "pthread_detach" => threads::pthread_detach,
         "pthread_getspecific" => threads::pthread_getspecific,

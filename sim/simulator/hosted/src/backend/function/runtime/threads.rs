@@ -2,7 +2,7 @@
 
 use super::call;
 use super::subscriber::IS_SEARCHING;
-use crate::abi::{THREAD_ID, private};
+use crate::abi::{PAGE, THREAD_ID, private};
 use libc::{c_char, pthread_attr_t};
 use std::cell::{Cell, RefCell};
 use std::mem::ManuallyDrop;
@@ -107,6 +107,16 @@ unsafe fn clean_up() {
                 destructor(value);
             }
         }
+    }
+}
+
+/// glibc's own makes a call, and so leaves one of its randomised addresses on the stack of whoever starts a thread.
+pub(super) unsafe extern "C" fn pthread_attr_init(attributes: *mut pthread_attr_t) -> i32 {
+    // SAFETY: the attributes are writable. glibc's defaults are zeros, apart from the size of the guard, and setting that
+    // is a plain store.
+    unsafe {
+        attributes.write_bytes(0, 1);
+        libc::pthread_attr_setguardsize(attributes, PAGE)
     }
 }
 
