@@ -390,7 +390,8 @@ fn a_salvage_takes_events_only_from_snapshots_of_the_same_history() {
     let ledger = scratch.workspace().join("events.jsonl");
     std::fs::write(&ledger, std::fs::read_to_string(&ledger).unwrap().replace(['A', 'C'], "?")).unwrap();
     let salvaged = workspace.salvage().unwrap().unwrap();
-    assert_eq!((salvaged.recovered, salvaged.lost), (1, vec![3..=3]));
+    let third = 3..=3;
+    assert_eq!((salvaged.recovered, salvaged.lost), (1, vec![third]));
     assert_eq!(workspace.append(&[event("E")]), Ok(5..6));
     assert_eq!(keys(&workspace), ["A", "B", "", "D", "E"]);
 }
