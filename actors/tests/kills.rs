@@ -93,7 +93,7 @@ fn write_until_killed(folder: &Path, seed: u64) -> ! {
     let mut told = lines(&folder.join(format!("told-{seed}")));
     let mut witness = lines(&folder.join("witness"));
     let mut random = Random(seed);
-    for nth in 0_u64.. {
+    for nth in 0..u64::MAX {
         match random.below(4) {
             0 => {
                 let lock = workspace.lock("critical").unwrap();

@@ -38,7 +38,7 @@ fuzz_target!(|changes: &[u8]| {
     for entry in &written {
         log.append_all(std::slice::from_ref(entry), &mut Disk::new(&mut disk)).expect("a sound disk");
     }
-    changes.chunks_exact(6).for_each(|change| damage(&mut disk, change));
+    changes.as_chunks::<6>().0.iter().for_each(|change| damage(&mut disk, change));
     match open(&mut disk) {
         Ok((mut log, found)) => {
             assert!(written.starts_with(&found), "nothing is made up: {found:?}");

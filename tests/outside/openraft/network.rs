@@ -72,6 +72,7 @@ pub struct Peer {
 }
 
 impl Peer {
+    #[expect(clippy::result_large_err, reason = "openraft's traits demand this error")]
     async fn rpc<T: DeserializeOwned, E: Error + DeserializeOwned>(&mut self, request: Request) -> Sent<T, E> {
         let error = match self.link.call::<Result<T, RaftError<u64, E>>>(request).await {
             Ok(answer) => return answer.map_err(|error| RPCError::RemoteError(RemoteError::new(self.id, error))),

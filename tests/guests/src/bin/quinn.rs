@@ -71,7 +71,7 @@ impl Guest for Node {
             {
                 bytes.extend(std::iter::from_fn(|| chunks.next(usize::MAX).ok()?).flat_map(|chunk| chunk.bytes));
                 let _ = chunks.finalize();
-                outputs.extend(bytes.chunks_exact(VALUE_BYTES).map(|it| Output::Decided(guests::value(it))));
+                outputs.extend(bytes.as_chunks::<VALUE_BYTES>().0.iter().map(|it| Output::Decided(guests::value(it))));
                 bytes.drain(..bytes.len() / VALUE_BYTES * VALUE_BYTES);
             }
             buffer.clear();

@@ -95,7 +95,7 @@ impl Node {
             let [client, serial] = [0, 2].map(|nth| u32::from_le_bytes(bytes.as_chunks().0[nth]));
             (*bytes == record(client, serial.into()) || node.has(Defect::SkipsChecksum)).then_some((client, serial))
         };
-        node.log = bytes.chunks_exact(RECORD_BYTES).map_while(read).collect();
+        node.log = bytes.as_chunks::<RECORD_BYTES>().0.iter().map_while(|record| read(record)).collect();
         if !node.has(Defect::ForgetsRequests) {
             node.placed = node.log.iter().copied().zip(0..).collect();
         }

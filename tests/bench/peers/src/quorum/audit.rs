@@ -50,7 +50,7 @@ impl Audit {
         let expected = usize::try_from(self.appends)? * RECORD_BYTES;
         ensure!(log.len() == expected, "the leader's log has {} bytes, not {expected}", log.len());
         let mut next = [0; CLIENTS];
-        for bytes in log.chunks_exact(RECORD_BYTES) {
+        for bytes in log.as_chunks::<RECORD_BYTES>().0 {
             let client = bytes[0];
             let serial = next.get_mut(usize::from(client)).context("a record of nobody")?;
             ensure!(

@@ -55,8 +55,8 @@ pub fn record(client: u32, serial: u64) -> Record {
     bytes[..8].copy_from_slice(&u64::from(client).to_le_bytes());
     bytes[8..16].copy_from_slice(&serial.to_le_bytes());
     let mut filler = Stream::new(serial, u64::from(client));
-    for word in bytes[16..].chunks_exact_mut(8) {
-        word.copy_from_slice(&filler.next_u64().to_le_bytes());
+    for word in bytes[16..].as_chunks_mut::<8>().0 {
+        *word = filler.next_u64().to_le_bytes();
     }
     bytes
 }
