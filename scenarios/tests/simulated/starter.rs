@@ -82,6 +82,8 @@ fn a_failing_test_names_the_change_of_state_and_how_to_repeat_it() {
     let (file, command) = again.split_once(' ').unwrap();
     assert!(command.ends_with(&format!(" {test} -- --exact")), "{command}");
     assert!(Path::new(file).with_file_name("report.html").exists());
+    let kept = Path::new(env!("CARGO_TARGET_TMPDIR")).with_file_name("stormproof");
+    assert!(Path::new(file).starts_with(&kept), "{file} is not in {}, which CI is told to keep", kept.display());
     let again = run(Some(file));
     assert!(again.contains("small/S1: the sum is large (1 of 1 run)"), "{again}");
 }
