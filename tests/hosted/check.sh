@@ -49,7 +49,9 @@ build() {
     cp -pR .cargo Cargo.toml Cargo.lock ours src "$copy"
     (
         cd "$copy"
-        # Later versions of these two need a later tokio.
+        # Later versions of these need a later tokio.
+        cargo update --quiet reqwest --precise 0.13.5
+        cargo update --quiet hyper-util --precise 0.1.21
         cargo update --quiet actix-server --precise 2.8.0
         cargo update --quiet tokio-util --precise 0.7.17
         cargo update --quiet tokio --precise 1.48.0
