@@ -15,6 +15,7 @@
 //! | say what runs where | [`plan`], [`knobs`] |
 //! | let small runs reach a large constant | [`limit!`] |
 //! | encode bytes for the network or the disk | [`codec`] |
+//! | recognise bytes that another version of a type wrote | [`layout`] |
 //! | write a host | [`host`], [`cell`], [`admission`] |
 
 pub mod actor;
@@ -30,6 +31,7 @@ pub mod file_protocol;
 pub mod history;
 pub mod host;
 pub mod knobs;
+pub mod layout;
 mod limit;
 pub mod machine;
 pub mod mark;

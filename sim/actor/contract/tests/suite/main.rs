@@ -10,6 +10,7 @@ mod fake;
 mod golden;
 mod inbox;
 mod knobs;
+mod layout;
 mod marks;
 mod plan;
 mod records;
