@@ -10,6 +10,8 @@ mod book {
     mod actors {}
     #[doc = include_str!("../../book/src/reference/checks.md")]
     mod checks {}
+    #[doc = include_str!("../../book/src/guide/production.md")]
+    mod production {}
     #[doc = include_str!("../../book/src/reference/supervision.md")]
     mod supervision {}
     #[doc = include_str!("../../book/src/reference/testing.md")]

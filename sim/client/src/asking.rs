@@ -5,17 +5,19 @@
 //!           |
 //!   asked --+--- the connection fails --> the next node, at once --> asked
 //!           |                             after a round of all nodes, a pause
+//!           +--- a refusal -------------> the same, until all nodes have refused
 //!           +--- silence ---------------> the next node -----------> asked
 //! ```
 
 use crate::error::{AskError, Tried};
 use crate::link::{self, Link, Stage};
-use crate::open::Heard;
+use crate::open::{Heard, Key, Outcome};
 use crate::{SILENCE, Shared, reply_to};
 use component::{Question, RequestMessage};
 use contract::calls::Retry;
+use contract::message::Description;
 use contract::{Duration, Message, codec};
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use tokio::sync::OwnedSemaphorePermit;
 use tokio::sync::mpsc::Receiver;
@@ -32,6 +34,7 @@ const PAUSES: u32 = 4;
 pub struct Asking<Q: Question> {
     client: Arc<Shared>,
     id: u64,
+    key: Key,
     question: Q,
     retry: Retry,
     extra_wait: Duration,
@@ -48,6 +51,8 @@ pub struct Asking<Q: Question> {
     /// When to ask the next node.
     next: Instant,
     attempts: u32,
+    /// How many attempts were refused, and by which nodes. Any other attempt may have been acted on.
+    refusals: (u32, BTreeSet<usize>),
     pauses: u32,
     /// Nodes that were asked at once since the last pause.
     hops: usize,
@@ -69,12 +74,11 @@ enum State {
 }
 
 impl<Q: Question> Asking<Q> {
-    pub(crate) async fn begin(client: Arc<Shared>, question: Q, retry: Retry) -> Result<Self, AskError> {
-        let id = client.random();
+    pub(crate) async fn begin(client: Arc<Shared>, id: u64, question: Q, retry: Retry) -> Result<Self, AskError> {
         let node = client.first();
         let began = Instant::now();
         let expires = retry.deadline.and_then(|deadline| began.checked_add(deadline));
-        let answers = client.open.add::<Q>(id);
+        let (key, answers) = client.open.add::<Q>(id);
         let mut asking = Asking {
             extra_wait: Duration::ZERO,
             answers,
@@ -83,6 +87,7 @@ impl<Q: Question> Asking<Q> {
             state: State::Paused,
             next: began,
             attempts: 0,
+            refusals: (0, BTreeSet::new()),
             pauses: 0,
             hops: 0,
             silent: None,
@@ -90,6 +95,7 @@ impl<Q: Question> Asking<Q> {
             _place: None,
             client,
             id,
+            key,
             question,
             retry,
             began,
@@ -150,9 +156,7 @@ impl<Q: Question> Asking<Q> {
                 biased;
                 heard = self.answers.recv() => {
                     let Some(heard) = heard else { unreachable!("an open question is registered") };
-                    self.from = heard.node;
-                    self.client.prefer(heard.node);
-                    if let Some(answer) = heard.answer::<Q>() {
+                    if let Some(answer) = self.hear(heard)? {
                         return Ok(answer);
                     }
                 }
@@ -190,6 +194,36 @@ impl<Q: Question> Asking<Q> {
         }
     }
 
+    /// Returns the answer, if that is what a node has sent.
+    fn hear(&mut self, Heard { node, outcome }: Heard) -> Result<Option<Q::Answer>, AskError> {
+        match outcome {
+            Outcome::Answer(answer) => {
+                self.from = node;
+                self.client.prefer(node);
+                Ok(answer.downcast().ok().map(|answer| *answer))
+            }
+            Outcome::Unreadable(refused) => {
+                // During a rolling upgrade, the next node may run the caller's build.
+                self.client.avoid(node);
+                Err(AskError::Unreadable(refused.to_string()))
+            }
+            Outcome::Refused(why) => {
+                let (count, refusers) = &mut self.refusals;
+                *count = count.saturating_add(1);
+                refusers.insert(node);
+                let nodes = self.client.cluster.nodes();
+                if refusers.len() == nodes.len() && *count >= self.attempts {
+                    return Err(AskError::Refused(format!("{}: {why}", nodes[node].name)));
+                }
+                self.tried.insert(node, "it refused the request, and its log says why");
+                if node == self.node && self.state == State::Sent {
+                    self.try_next();
+                }
+                Ok(None)
+            }
+        }
+    }
+
     /// Asks `node` from now on.
     fn turn_to(&mut self, node: usize) {
         (self.node, self.state) = (node, State::Unsent);
@@ -218,6 +252,7 @@ impl<Q: Question> Asking<Q> {
     fn send(&mut self, outbox: &net::Outbox) -> Result<(), AskError> {
         let asked = RequestMessage { id: self.id, reply_to: reply_to(outbox.id()), question: self.question.clone() };
         let body = codec::encode(&asked).map_err(|error| AskError::Unsendable(error.to_string()))?;
+        outbox.announce(Description::of::<RequestMessage<Q>>());
         outbox
             .send(RequestMessage::<Q>::PROTOCOL, body, self.client.cluster.trace())
             .map_err(|error| AskError::Unsendable(error.0))?;
@@ -230,6 +265,11 @@ impl<Q: Question> Asking<Q> {
     fn failed(&mut self, why: &'static str) {
         self.tried.insert(self.node, why);
         self.links.remove(&self.node);
+        self.try_next();
+    }
+
+    /// Asks the next node at once, or pauses after a round of all nodes.
+    fn try_next(&mut self) {
         self.client.avoid(self.node);
         self.hops += 1;
         if self.hops < self.client.cluster.nodes().len() {
@@ -278,12 +318,12 @@ impl<Q: Question> Asking<Q> {
         let nodes = self.client.cluster.nodes();
         let tried = self.tried.iter().map(|(&node, &why)| (nodes[node].name.clone(), nodes[node].address, why));
         let tried = Tried { question: Q::ASKED, during: self.began.elapsed(), nodes: tried.collect() };
-        if self.attempts == 0 { AskError::Unreached(tried) } else { AskError::Unanswered(tried) }
+        if self.attempts <= self.refusals.0 { AskError::Unreached(tried) } else { AskError::Unanswered(tried) }
     }
 }
 
 impl<Q: Question> Drop for Asking<Q> {
     fn drop(&mut self) {
-        self.client.open.remove::<Q>(self.id);
+        self.client.open.remove(self.key);
     }
 }

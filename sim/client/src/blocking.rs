@@ -52,4 +52,17 @@ impl Client {
     pub fn ask<Q: Question>(&self, question: Q, retry: Retry) -> Result<Q::Answer, AskError> {
         self.runtime.wait(self.client.ask(question, retry))
     }
+
+    /// Asks under an id that the caller chooses: see [`Client::ask_with_id`](crate::Client::ask_with_id).
+    ///
+    /// # Errors
+    /// See [`AskError`].
+    pub fn ask_with_id<Q: Question>(&self, id: u64, question: Q, retry: Retry) -> Result<Q::Answer, AskError> {
+        self.runtime.wait(self.client.ask_with_id(id, question, retry))
+    }
+
+    /// A number that no other client is likely to draw, for ids.
+    pub fn random(&self) -> u64 {
+        self.client.random()
+    }
 }

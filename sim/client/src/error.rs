@@ -8,13 +8,18 @@ use std::net::SocketAddr;
 /// Why a request has no reply, by what the caller can do next.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum AskError {
-    /// No node was reached before the deadline, so nothing was done. Ask again once the cluster can be reached.
+    /// No node that takes the request was reached before the deadline, so nothing was done. Ask again once the cluster can be reached.
     Unreached(Tried),
-    /// The request was sent, but not answered before the deadline. It may have been acted on, or may still be: find out
-    /// before you ask for the same thing under a new id.
+    /// The request was sent, but not answered before the deadline. It may have been acted on, or may still be: ask again
+    /// [under the same id](crate::Client::ask_with_id), or find out first.
     Unanswered(Tried),
     /// The request cannot be sent: it is too long. The text says so.
     Unsendable(String),
+    /// Every node has refused the request, so nothing was done. They define it differently, or do not handle it. Asking again
+    /// helps only after one side is upgraded. The text says what differs.
+    Refused(String),
+    /// A node has replied, so the request may have been acted on, but the node defines the reply differently. The text says how.
+    Unreadable(String),
 }
 
 /// The attempts until the deadline.
@@ -46,6 +51,8 @@ impl fmt::Display for AskError {
             AskError::Unreached(tried) => write!(f, "no node could be reached for {tried}"),
             AskError::Unanswered(tried) => write!(f, "no reply to {tried}"),
             AskError::Unsendable(why) => write!(f, "the request cannot be sent: {why}"),
+            AskError::Refused(why) => write!(f, "the request was refused by {why}"),
+            AskError::Unreadable(why) => write!(f, "the reply cannot be read: {why}"),
         }
     }
 }

@@ -18,6 +18,7 @@
 //! |---|---|
 //! | say which cluster to ask, and where its nodes listen | [`Cluster`] |
 //! | send a request and wait for its reply | [`Client::ask`] |
+//! | repeat a request safely after an error or a restart | [`Client::ask_with_id`] |
 //! | look at each reply and decide whether another node should be asked | [`Asking`] |
 //! | know why there is no reply, and what to do about it | [`AskError`] |
 //! | do the same without `async` | [`blocking`] |
@@ -130,12 +131,24 @@ impl Client {
         self.open(question, retry).await?.next().await
     }
 
+    /// Like [`Client::ask`], under an id that the caller chooses. The actor sees it as `call.id`. If the actor recognises
+    /// retries by that, the caller can ask again after any error, or after its own restart, and the request counts once.
+    ///
+    /// All callers share the ids. Draw one with [`Client::random`] and store it before you ask, or hash a key that is unique
+    /// to the operation.
+    ///
+    /// # Errors
+    /// See [`AskError`]. It describes this call, and says nothing about earlier ones with the same id.
+    pub async fn ask_with_id<Q: Question>(&self, id: u64, question: Q, retry: Retry) -> Result<Q::Answer, AskError> {
+        Asking::begin(self.0.clone(), id, question, retry).await?.next().await
+    }
+
     /// Starts to send a request whose replies need a look: see [`Asking`].
     ///
     /// # Errors
     /// If [`QUESTIONS_MAX`] others are open until the deadline.
     pub async fn open<Q: Question>(&self, question: Q, retry: Retry) -> Result<Asking<Q>, AskError> {
-        Asking::begin(self.0.clone(), question, retry).await
+        Asking::begin(self.0.clone(), self.random(), question, retry).await
     }
 
     /// Calls `ask` with a client for each node alone, all at once, and returns the results by node: for overviews.

@@ -55,7 +55,7 @@ impl Link {
                     Err(why) => why,
                     Ok(()) => {
                         stages.send_replace(Stage::Open(caller.outbox().clone()));
-                        lost(caller.run(|protocol, body| open.hear(node, protocol, &body)).await)
+                        lost(caller.run(|protocol, body, layout| open.hear(node, protocol, &body, layout)).await)
                     }
                 },
                 Err((_, Some(Problem::Unresolved))) => "its host name does not resolve",

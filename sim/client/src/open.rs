@@ -1,7 +1,10 @@
-//! The open requests of a client, and how replies find them.
+//! The open requests of a client, and how replies and refusals find them.
 
-use component::{Question, ReplyMessage};
+use component::{Question, ReplyMessage, RequestMessage};
+use contract::layout::Layout;
+use contract::message::{self, Description, Refused};
 use contract::{Message, Protocol, codec};
+use net::Refusal;
 use std::any::Any;
 use std::collections::BTreeMap;
 use std::sync::{Mutex, MutexGuard, PoisonError};
@@ -10,60 +13,76 @@ use tokio::sync::mpsc::{self, Receiver, Sender};
 /// Replies to one request that wait to be looked at; further ones are dropped, and the request is repeated.
 const ANSWERS_MAX: usize = 8;
 
-/// A reply, and the node that sent it.
+/// What a node has said about a request.
 pub(crate) struct Heard {
     pub(crate) node: usize,
-    answer: Box<dyn Any + Send>,
+    pub(crate) outcome: Outcome,
 }
 
-impl Heard {
-    pub(crate) fn answer<Q: Question>(self) -> Option<Q::Answer> {
-        self.answer.downcast().ok().map(|answer| *answer)
-    }
+pub(crate) enum Outcome {
+    Answer(Box<dyn Any + Send>),
+    /// The node has not acted on the request, for this reason.
+    Refused(String),
+    /// The node has replied, but not as this build's type.
+    Unreadable(Refused),
 }
 
-/// Open requests, by the protocol of the reply and the request's id.
+/// Open requests, by their id and a serial number: callers who choose ids may have several open under one.
 #[derive(Debug, Default)]
-pub(crate) struct Open(Mutex<BTreeMap<(Protocol, u64), Waiting>>);
+pub(crate) struct Open(Mutex<BTreeMap<Key, Waiting>>);
+
+pub(crate) type Key = (u64, u64);
 
 #[derive(Debug)]
 struct Waiting {
-    decode: Decode,
+    request: Protocol,
+    reply: Protocol,
+    decode: fn(&[u8], Option<&Layout>) -> Outcome,
     answers: Sender<Heard>,
 }
 
-/// Reads a reply's request id and content.
-type Decode = fn(&[u8]) -> Option<(u64, Box<dyn Any + Send>)>;
-
-fn decode<Q: Question>(body: &[u8]) -> Option<(u64, Box<dyn Any + Send>)> {
-    let ReplyMessage::<Q> { id, answer } = codec::decode(body).ok()?;
-    Some((id, Box::new(answer)))
+fn decode<Q: Question>(body: &[u8], written: Option<&Layout>) -> Outcome {
+    match Description::of::<ReplyMessage<Q>>().read(written, || message::decode::<ReplyMessage<Q>>(body)) {
+        Ok(reply) => Outcome::Answer(Box::new(reply.answer)),
+        Err(refused) => Outcome::Unreadable(refused),
+    }
 }
 
 impl Open {
-    /// Registers a request; returns where its replies arrive.
-    pub(crate) fn add<Q: Question>(&self, id: u64) -> Receiver<Heard> {
+    /// Registers a request; returns its key, and where its replies arrive.
+    pub(crate) fn add<Q: Question>(&self, id: u64) -> (Key, Receiver<Heard>) {
         let (answers, receiver) = mpsc::channel(ANSWERS_MAX);
-        self.lock().insert((ReplyMessage::<Q>::PROTOCOL, id), Waiting { decode: decode::<Q>, answers });
-        receiver
+        let (request, reply) = (RequestMessage::<Q>::PROTOCOL, ReplyMessage::<Q>::PROTOCOL);
+        let mut open = self.lock();
+        let key = (id, open.range((id, 0)..=(id, u64::MAX)).next_back().map_or(0, |((_, last), _)| last + 1));
+        open.insert(key, Waiting { request, reply, decode: decode::<Q>, answers });
+        (key, receiver)
     }
 
-    pub(crate) fn remove<Q: Question>(&self, id: u64) {
-        self.lock().remove(&(ReplyMessage::<Q>::PROTOCOL, id));
+    pub(crate) fn remove(&self, key: Key) {
+        self.lock().remove(&key);
     }
 
-    /// Passes a message to the request that it answers. Drops replies that nobody waits for.
-    pub(crate) fn hear(&self, node: usize, protocol: Protocol, body: &[u8]) {
-        let open = self.lock();
-        // All requests of one protocol read their replies in the same way.
-        let decode = open.range((protocol, 0)..=(protocol, u64::MAX)).next().map(|(_, waiting)| waiting.decode);
-        let Some((id, answer)) = decode.and_then(|decode| decode(body)) else { return };
-        if let Some(waiting) = open.get(&(protocol, id)) {
-            let _ = waiting.answers.try_send(Heard { node, answer });
+    /// Passes a message to the requests that it answers. Drops replies that nobody waits for.
+    pub(crate) fn hear(&self, node: usize, protocol: Protocol, body: &[u8], written: Option<&Layout>) {
+        if protocol != Refusal::PROTOCOL {
+            self.tell(node, body, |waiting| (waiting.reply == protocol).then(|| (waiting.decode)(body, written)));
+        } else if let Ok(Refusal { protocol, head, why }) = codec::decode(body) {
+            self.tell(node, &head, |waiting| (waiting.request == protocol).then(|| Outcome::Refused(why.clone())));
         }
     }
 
-    fn lock(&self) -> MutexGuard<'_, BTreeMap<(Protocol, u64), Waiting>> {
+    /// Requests and replies of every layout begin with the id.
+    fn tell(&self, node: usize, message: &[u8], outcome_for: impl Fn(&Waiting) -> Option<Outcome>) {
+        let Ok((id, _)) = codec::decode_front::<u64>(message) else { return };
+        for (_, waiting) in self.lock().range((id, 0)..=(id, u64::MAX)) {
+            if let Some(outcome) = outcome_for(waiting) {
+                let _ = waiting.answers.try_send(Heard { node, outcome });
+            }
+        }
+    }
+
+    fn lock(&self) -> MutexGuard<'_, BTreeMap<Key, Waiting>> {
         // No change of the map can stop half-way.
         self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }

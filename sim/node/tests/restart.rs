@@ -102,7 +102,36 @@ impl Service for Parent {
     }
 }
 
+/// Finds a log that another version wrote, in its child.
+#[derive(Clone, Debug)]
+struct Upgraded;
+
+impl Service for Upgraded {
+    type Config = ();
+    type Heard = Request<Stands>;
+    type Timer = ();
+
+    fn supervision((): &()) -> Option<Supervision> {
+        Some(Supervision::restart(Restart::One))
+    }
+
+    fn boot(config: &Arc<()>, ctx: &mut Ctx<'_, Self>) -> Result<Self, Halt> {
+        if ctx.myself().path() == "/" {
+            ctx.spawn::<Upgraded>("till", Arc::clone(config))?;
+        } else {
+            log::Log::open("till.log", ctx, |_: u64| {})?.append(&7, ctx)?;
+            log::Log::open("till.log", ctx, |_: i64| {})?;
+        }
+        Ok(Upgraded)
+    }
+
+    fn hear(&mut self, _: Request<Stands>, _: &mut Ctx<'_, Self>) -> Result<(), Halt> {
+        Ok(())
+    }
+}
+
 component::roles! {
+    system "upgraded": "cannot read its log" { "main" => Upgraded }
     system "parent": "has children" { "main" => Parent }
     system "shaky": "fails at first" { "main" => Shaky }
 }
@@ -150,6 +179,25 @@ fn a_node_survives_failed_starts_and_shows_its_numbers() {
     let again = Embedded::launch(cluster(), &catalog).unwrap();
     assert!(get(metrics, "/metrics").contains("\nshaky_starts 3.0\n"), "the data is kept");
     drop(again);
+}
+
+#[test]
+fn a_log_of_another_version_ends_the_node_at_once_and_is_no_damage() {
+    use stormproof_node::node::{self, Monitor};
+    let scratch = tempfile::tempdir_in(env!("CARGO_TARGET_TMPDIR")).unwrap();
+    let port = ReservedPort::on_loopback().unwrap();
+    let text = format!("name = 't'\nnodes.upgraded-0 = '{}'", port.address());
+    let catalog = Catalog { roles: roles(), ..Catalog::default() };
+    let cluster = Cluster::parse(&scratch.path().join("cluster.toml"), &text, &catalog).unwrap();
+    let (_stop, stopped) = tokio::sync::watch::channel(false);
+    let run = node::run(&cluster, 0, Monitor::for_node(&cluster, 0, &catalog), stopped);
+    let status = actix::System::new().block_on(async { tokio::time::timeout(Duration::from_secs(20), run).await });
+    let status = status.expect("the node ends");
+    assert_eq!(status.code(), 25, "{status}");
+    assert!(status.to_string().contains("was written as `u64`, but this build reads `i64`"), "{status}");
+    let folder = scratch.path().join("data/upgraded-0");
+    assert!(std::fs::read_to_string(folder.join("node.toml")).unwrap().contains("incarnation = 1"));
+    assert!(!folder.join("damage1.json").exists());
 }
 
 #[test]

@@ -205,7 +205,7 @@ impl Process {
                     let message = payload.into_any().downcast::<Numbered>().expect("neighbours send nothing else");
                     self.shared.history().arrive(self.id, from.0, &message);
                 }
-                Content::Bytes { protocol, body } => {
+                Content::Bytes { protocol, body, .. } => {
                     self.start.heard.fetch_add(1, Ordering::Relaxed);
                     self.hear(from, protocol, &body);
                 }
@@ -251,7 +251,7 @@ async fn client(shared: Arc<Shared>) {
                 sleep(Duration::from_millis(thread_rng().gen_range(1..50))).await;
             }
         };
-        let hear = caller.run(|protocol, body| {
+        let hear = caller.run(|protocol, body, _| {
             assert_eq!(protocol, Answer::PROTOCOL, "nothing but answers goes to a client");
             let Answer(number) = decode(&body).expect("damaged answer");
             shared.history().answer(number);

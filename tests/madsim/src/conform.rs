@@ -207,7 +207,7 @@ impl Process {
         let result = tokio::select! {
             Some(Delivery { from, content, .. }) = messages.recv() => match content {
                 Content::Value(payload) => cell.deliver(from, payload, self),
-                Content::Bytes { protocol, body } => cell.deliver_bytes(from, protocol, &body, self),
+                Content::Bytes { protocol, body, .. } => cell.deliver_bytes(from, protocol, &body, self),
             },
             () = sleep(wait) => match self.alarms.pop_first() {
                 Some((_, alarm)) => cell.fire(alarm, self).map(drop),

@@ -33,6 +33,7 @@ impl Client {
             let (progress, sent) = step.await.map_err(|error| match error {
                 // An earlier step may have had an effect.
                 AskError::Unreached(tried) if attempts > 0 => AskError::Unanswered(tried),
+                AskError::Refused(why) if attempts > 0 => AskError::Unreadable(why),
                 error => error,
             })?;
             attempts += if transfer.completes_request() { sent } else { 0 };

@@ -63,6 +63,8 @@ impl From<AskError> for Error {
         match error {
             AskError::Unreached(_) | AskError::Unanswered(_) => Error::Unavailable(error.to_string()),
             AskError::Unsendable(why) => Error::Invalid(why),
+            AskError::Refused(_) => Error::Invalid(error.to_string()),
+            AskError::Unreadable(_) => Error::Unknown(error.to_string()),
         }
     }
 }

@@ -13,7 +13,7 @@
 
 use crate::service::{Ctx, Service, Serving};
 use contract::calls::Retry;
-use contract::message::Refused;
+use contract::message::{self, Description, Refused};
 use contract::plan::Directory;
 use contract::report::{is_story, tag};
 use contract::{Addr, Context, Duration, Message, Payload, ProcessId, Protocol, Time};
@@ -257,6 +257,8 @@ impl<Q: Question> Hear for Reply<Q> {
 pub trait Heard: Debug + Send + Sized + 'static {
     /// Whether some variant uses `protocol`.
     fn accepts(protocol: Protocol) -> bool;
+    /// The message of the variant that uses `protocol`.
+    fn describe(protocol: Protocol) -> Option<Description>;
     /// Decodes a message that arrived as bytes.
     fn decode(protocol: Protocol, bytes: &[u8]) -> Result<Box<dyn Payload>, Refused>;
     /// Converts an accepted message into its variant; `None` for a reply to no open request.
@@ -271,12 +273,15 @@ impl<T: Hear + Debug + Send + 'static> Heard for T {
         protocol == T::Wire::PROTOCOL
     }
 
+    fn describe(protocol: Protocol) -> Option<Description> {
+        (protocol == T::Wire::PROTOCOL).then(Description::of::<T::Wire>)
+    }
+
     fn decode(protocol: Protocol, bytes: &[u8]) -> Result<Box<dyn Payload>, Refused> {
         if protocol != T::Wire::PROTOCOL {
             return Err(Refused::UnknownProtocol(protocol));
         }
-        let wire: T::Wire = contract::codec::decode(bytes).map_err(Refused::Malformed)?;
-        Ok(Box::new(wire))
+        Ok(Box::new(message::decode::<T::Wire>(bytes)?))
     }
 
     fn hear(payload: Box<dyn Payload>, from: ProcessId, asking: &mut OpenRequests) -> Option<Self> {
@@ -344,15 +349,15 @@ macro_rules! hears {
             fn accepts(protocol: $crate::contract::Protocol) -> bool {
                 $(protocol == <<$type as $crate::requests::Hear>::Wire as $crate::contract::Message>::PROTOCOL)||+
             }
+            fn describe(protocol: $crate::contract::Protocol) -> Option<$crate::contract::message::Description> {
+                None$(.or_else(|| <$type as $crate::requests::Heard>::describe(protocol)))+
+            }
             fn decode(
                 protocol: $crate::contract::Protocol,
                 bytes: &[u8],
             ) -> ::core::result::Result<Box<dyn $crate::contract::Payload>, $crate::contract::message::Refused> {
                 $(if protocol == <<$type as $crate::requests::Hear>::Wire as $crate::contract::Message>::PROTOCOL {
-                    return match $crate::contract::codec::decode::<<$type as $crate::requests::Hear>::Wire>(bytes) {
-                        Ok(wire) => Ok(Box::new(wire)),
-                        Err(error) => Err($crate::contract::message::Refused::Malformed(error)),
-                    };
+                    return <$type as $crate::requests::Heard>::decode(protocol, bytes);
                 })+
                 Err($crate::contract::message::Refused::UnknownProtocol(protocol))
             }

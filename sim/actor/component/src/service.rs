@@ -5,7 +5,7 @@ use crate::family::Supervision;
 use crate::requests::{Heard, OpenRequests, Question, Reply, To, once};
 use contract::actor::Handlers;
 use contract::calls::Retry;
-use contract::message::Refused;
+use contract::message::{Description, Refused};
 use contract::report::{Parts, ProcessEvent};
 use contract::{Actor, Context, Duration, Halt, Inbox, Payload, ProcessId, Protocol, Time};
 use std::fmt;
@@ -186,6 +186,9 @@ impl<H: Heard> Inbox for Arrived<H> {
     }
     fn accepts(protocol: Protocol) -> bool {
         H::accepts(protocol)
+    }
+    fn describe(protocol: Protocol) -> Option<Description> {
+        H::describe(protocol)
     }
 }
 

@@ -71,12 +71,23 @@ impl Handlers {
 pub struct Halt {
     /// The reason, as a sentence for the operator.
     pub reason: String,
+    is_permanent: bool,
 }
 
 impl Halt {
     /// A halt for this reason.
     pub fn new(reason: impl Into<String>) -> Self {
-        Halt { reason: reason.into() }
+        Halt { reason: reason.into(), is_permanent: false }
+    }
+
+    /// A halt that no restart of this build can cure. A real node exits at once, also if a child halts this way.
+    pub fn permanent(reason: impl Into<String>) -> Self {
+        Halt { reason: reason.into(), is_permanent: true }
+    }
+
+    /// Whether it was made by [`Halt::permanent`].
+    pub fn is_permanent(&self) -> bool {
+        self.is_permanent
     }
 }
 

@@ -4,8 +4,9 @@ use crate::actor::{Actor, Halt, Handlers};
 use crate::address::ProcessId;
 use crate::context::Context;
 use crate::host::Host;
+use crate::layout::Layout;
 use crate::machine::Notice;
-use crate::message::{Inbox, Payload, Protocol, Refused};
+use crate::message::{Description, ForChild, Inbox, Payload, Protocol, Refused};
 use crate::program::InitialFiles;
 use crate::report::{PacketKind, Parts, Style, TcpSegment, TimerView, View, Wait};
 use crate::time::Duration;
@@ -24,6 +25,10 @@ pub trait Cell: Send {
         bytes: &[u8],
         host: &mut dyn Host,
     ) -> Result<(), Stop>;
+    /// The type as which it reads messages of `protocol`, or as which its child does. Child 0 is the process itself.
+    fn describe(&self, _child: u64, _protocol: Protocol) -> Option<Description> {
+        None
+    }
     /// Runs the timer's handler. Returns `false`, without running it, if the alarm was replaced or cancelled.
     fn fire(&mut self, alarm: Alarm, host: &mut dyn Host) -> Result<bool, Stop>;
     /// Whether `alarm` is still set.
@@ -62,6 +67,27 @@ pub trait Cell: Send {
     #[doc(hidden)]
     fn take_orphans(&mut self, _undone: usize) -> Option<Box<dyn Orphans>> {
         None
+    }
+}
+
+impl dyn Cell {
+    /// Like [`Cell::deliver_bytes`], for a message that another build may have sent, with the layout `written`.
+    pub fn deliver_checked(
+        &mut self,
+        from: ProcessId,
+        (protocol, bytes): (Protocol, &[u8]),
+        written: Option<&Layout>,
+        host: &mut dyn Host,
+    ) -> Result<(), Stop> {
+        let (child, inner) = ForChild::target(protocol, bytes);
+        let Some(description) = written.and_then(|_| self.describe(child, inner)) else {
+            return self.deliver_bytes(from, protocol, bytes, host);
+        };
+        let deliver = || match self.deliver_bytes(from, protocol, bytes, host) {
+            Err(Stop::Refused(refused)) => Err(refused),
+            handled => Ok(handled),
+        };
+        description.read(written, deliver).map_err(Stop::Refused)?
     }
 }
 
@@ -123,6 +149,11 @@ pub trait Blueprint: Send + Sync {
     fn boot(&self, host: &mut dyn Host) -> Result<Box<dyn Cell>, Halt>;
     /// Whether the process accepts messages of `protocol`.
     fn accepts(&self, protocol: Protocol) -> bool;
+    /// The type as which an actor reads messages of `protocol`. A parent asks this of a child that may not be running.
+    #[doc(hidden)]
+    fn describe(&self, _protocol: Protocol) -> Option<Description> {
+        None
+    }
     /// Whether the number of nodes of its role must stay as it was at the first start.
     fn has_fixed_membership(&self) -> bool {
         false
@@ -174,6 +205,9 @@ impl<A: Actor> Blueprint for Typed<A> {
     fn accepts(&self, protocol: Protocol) -> bool {
         A::Inbox::accepts(protocol)
     }
+    fn describe(&self, protocol: Protocol) -> Option<Description> {
+        A::Inbox::describe(protocol)
+    }
 }
 
 struct Running<A: Actor> {
@@ -201,6 +235,9 @@ impl<A: Actor> Cell for Running<A> {
         host: &mut dyn Host,
     ) -> Result<(), Stop> {
         self.handle(from, A::Inbox::from_bytes(protocol, bytes), host)
+    }
+    fn describe(&self, child: u64, protocol: Protocol) -> Option<Description> {
+        A::Inbox::describe(protocol).filter(|_| child == 0)
     }
     fn fire(&mut self, alarm: Alarm, host: &mut dyn Host) -> Result<bool, Stop> {
         let Some(timer) = self.timers.fire(alarm) else { return Ok(false) };

@@ -5,9 +5,10 @@
 //! receiving inbox uses the protocol to convert them back, from a value or from bytes.
 
 use crate::codec::{self, CodecError};
+use crate::layout::Layout;
 use serde::{Serialize, de::DeserializeOwned};
 use std::any::Any;
-use std::fmt::Debug;
+use std::fmt::{self, Debug};
 
 /// A protocol's tag on the wire: a hash of its name and version.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, serde::Deserialize)]
@@ -35,12 +36,48 @@ pub trait Message: Clone + Debug + Serialize + DeserializeOwned + Send + 'static
     const PROTOCOL: Protocol = Protocol::of(Self::NAME);
 }
 
+/// A message type as this build defines it.
+#[derive(Clone, Copy, Debug)]
+pub struct Description {
+    /// See [`Message::NAME`].
+    pub name: &'static str,
+    /// See [`Message::PROTOCOL`].
+    pub protocol: Protocol,
+    /// How it is encoded.
+    pub layout: &'static Layout,
+}
+
+impl Description {
+    /// Describes `M`.
+    pub fn of<M: Message>() -> Description {
+        Description { name: M::NAME, protocol: M::PROTOCOL, layout: Layout::of::<M>() }
+    }
+
+    /// Calls `decode` for a message of this type, unless the sender's layout, `written`, shows that it would be misread.
+    /// Earlier releases send no layout.
+    pub fn read<T>(self, written: Option<&Layout>, decode: impl FnOnce() -> Result<T, Refused>) -> Result<T, Refused> {
+        let Some(written) = written else { return decode() };
+        self.layout.check(written).map_err(|difference| Refused::unreadable(self.name, difference))?;
+        decode().map_err(|refused| match (&refused, self.layout.unknown_variants(written)) {
+            (Refused::Unreadable { .. }, Some(variants)) => Refused::unreadable(self.name, variants),
+            _ => refused,
+        })
+    }
+}
+
+/// Decodes a message that arrived as bytes.
+pub fn decode<M: Message>(bytes: &[u8]) -> Result<M, Refused> {
+    codec::decode(bytes).map_err(|error| Refused::unreadable(M::NAME, error))
+}
+
 /// A type-erased message in transit. Every [`Message`] implements it.
 pub trait Payload: Debug + Send {
     /// The tag of the message's protocol.
     fn protocol(&self) -> Protocol;
     /// The name of the message's protocol.
     fn name(&self) -> &'static str;
+    /// The type of the message; for a [`ForChild`], of the message inside.
+    fn describe(&self) -> Description;
     /// A clone, for duplicate delivery and for clones of the simulated world.
     fn clone_box(&self) -> Box<dyn Payload>;
     /// Reads part of the message, to bring it into the CPU cache shortly before it is handled.
@@ -63,6 +100,9 @@ impl<M: Message> Payload for M {
     }
     fn name(&self) -> &'static str {
         M::NAME
+    }
+    fn describe(&self) -> Description {
+        Description::of::<M>()
     }
     fn clone_box(&self) -> Box<dyn Payload> {
         Box::new(self.clone())
@@ -103,6 +143,12 @@ impl ForChild {
         Some((u64::from_le_bytes(*child), Protocol(u32::from_le_bytes(*protocol)), rest))
     }
 
+    /// The child and the protocol of the message in a frame, whether it is a `ForChild` or not. Child 0 is the process.
+    pub fn target(protocol: Protocol, bytes: &[u8]) -> (u64, Protocol) {
+        let opened = ForChild::open(bytes).filter(|_| protocol == ForChild::PROTOCOL);
+        opened.map_or((0, protocol), |(child, protocol, _)| (child, protocol))
+    }
+
     fn write_header(&self, out: &mut Vec<u8>) {
         out.extend(self.child.to_le_bytes());
         out.extend(self.message.protocol().0.to_le_bytes());
@@ -115,6 +161,9 @@ impl Payload for ForChild {
     }
     fn name(&self) -> &'static str {
         self.message.name()
+    }
+    fn describe(&self) -> Description {
+        self.message.describe()
     }
     fn clone_box(&self) -> Box<dyn Payload> {
         Box::new(self.clone())
@@ -146,9 +195,32 @@ impl Clone for Box<dyn Payload> {
 pub enum Refused {
     /// No variant of this inbox has that protocol.
     UnknownProtocol(Protocol),
-    /// The bytes are not a valid message of the protocol.
-    Malformed(CodecError),
+    /// The sender's type has another layout, or the bytes are not a valid message of the protocol.
+    Unreadable {
+        /// The name of the protocol.
+        message: &'static str,
+        /// What differs, or why the bytes do not decode.
+        why: Box<str>,
+    },
 }
+
+impl Refused {
+    #[cold]
+    fn unreadable(message: &'static str, why: impl fmt::Display) -> Refused {
+        Refused::Unreadable { message, why: why.to_string().into() }
+    }
+}
+
+impl fmt::Display for Refused {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Refused::UnknownProtocol(Protocol(tag)) => write!(f, "unknown protocol {tag:#010x}"),
+            Refused::Unreadable { message, why } => write!(f, "{message} comes from another version: {why}"),
+        }
+    }
+}
+
+impl std::error::Error for Refused {}
 
 /// The enum of everything a process accepts. Define it with [`inbox!`](crate::inbox).
 pub trait Inbox: Debug + Send + Sized + 'static {
@@ -158,6 +230,8 @@ pub trait Inbox: Debug + Send + Sized + 'static {
     fn from_bytes(protocol: Protocol, bytes: &[u8]) -> Result<Self, Refused>;
     /// Whether a variant has this protocol.
     fn accepts(protocol: Protocol) -> bool;
+    /// The type of the variant that has this protocol.
+    fn describe(protocol: Protocol) -> Option<Description>;
 }
 
 /// Names the protocol of a message type: `message!(Request = "edge.ingest/1");`
@@ -220,14 +294,18 @@ macro_rules! inbox {
             }
             fn from_bytes(protocol: $crate::Protocol, bytes: &[u8]) -> ::core::result::Result<Self, $crate::message::Refused> {
                 $(if protocol == <$type as $crate::Message>::PROTOCOL {
-                    return $crate::codec::decode::<$type>(bytes)
-                        .map($name::$variant)
-                        .map_err($crate::message::Refused::Malformed);
+                    return $crate::message::decode::<$type>(bytes).map($name::$variant);
                 })+
                 Err($crate::message::Refused::UnknownProtocol(protocol))
             }
             fn accepts(protocol: $crate::Protocol) -> bool {
                 $(protocol == <$type as $crate::Message>::PROTOCOL)||+
+            }
+            fn describe(protocol: $crate::Protocol) -> ::core::option::Option<$crate::message::Description> {
+                $(if protocol == <$type as $crate::Message>::PROTOCOL {
+                    return Some($crate::message::Description::of::<$type>());
+                })+
+                None
             }
         }
     };

@@ -12,13 +12,21 @@ pub enum Failure {
     Unknown(DiskError),
     /// The entry is longer than [`contract::codec::BODY_MAX`] and can never be written.
     TooLong,
-    /// Durable data is missing or cannot be decoded. An operator has to restore the file or decide how to go on without
-    /// it. Nothing was changed.
+    /// Durable data is missing. An operator has to restore the file or decide how to go on without it.
+    /// Nothing was changed.
     Damaged {
         /// The file.
         file: String,
         /// The number of the first entry that is missing.
         entry: u64,
+    },
+    /// The file is intact, but another version of the entries' type wrote it. It needs a build that reads that version.
+    /// Nothing was changed.
+    OtherVersion {
+        /// The file.
+        file: String,
+        /// What differs, or which entry does not decode.
+        why: String,
     },
 }
 
@@ -34,6 +42,11 @@ impl fmt::Display for Failure {
             Failure::Unknown(error) => write!(f, "what is durable is unknown: {error}"),
             Failure::TooLong => f.write_str(Failure::TOO_LONG),
             Failure::Damaged { file, entry } => write!(f, "{file} is damaged at entry {entry}: restore it"),
+            Failure::OtherVersion { file, why } => write!(
+                f,
+                "{file} is intact, but was written by another version: {why}. Run the build that wrote it, or let this \
+                 one read its entries: keep their fields and variants as they were, and add new variants at the end"
+            ),
         }
     }
 }
@@ -42,6 +55,9 @@ impl std::error::Error for Failure {}
 
 impl From<Failure> for Halt {
     fn from(failure: Failure) -> Self {
-        Halt::new(failure.to_string())
+        match failure {
+            Failure::OtherVersion { .. } => Halt::permanent(failure.to_string()),
+            _ => Halt::new(failure.to_string()),
+        }
     }
 }

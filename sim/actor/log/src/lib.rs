@@ -36,7 +36,8 @@
 //! | bytes after the last complete record | a torn append, never acknowledged | cut off |
 //! | a record after a gap in the numbers | bit rot or a misdirected write | [`Failure::Damaged`] |
 //! | an unreadable sector at the end | bit rot: a torn append can be read | [`Failure::Damaged`] |
-//! | a complete record whose entries have another type | another version wrote it | [`Failure::Damaged`] |
+//! | a layout that the entries' type would misread | another version wrote it | [`Failure::OtherVersion`] |
+//! | a complete record whose entries do not decode | another version wrote it | [`Failure::OtherVersion`] |
 //! | an older file that ends before the next one begins | bit rot or a lost file | [`Failure::Damaged`] |
 //! | reads that differ | the device returned bytes of another place | reads again; a record valid in any read counts |
 //! | nothing can be read, or the reads never agree | the disk fails | [`Failure::Refused`] |
@@ -63,6 +64,10 @@
 //! and the number of the first. The checksums cover the file's identity and the record's offset. Bytes written for
 //! another place or for a deleted file are therefore never taken for a record, and a client's payload cannot imitate
 //! one.
+//!
+//! Each file of [`Log::open`] begins with a record of another kind, which has the [layout](contract::layout) of its
+//! entries. It is written together with the first group. Its checksums have a seed of their own, so releases that do
+//! not know it skip it like the gap of [`Segment::append_apart`].
 
 pub mod crash_points;
 mod entry_text;
@@ -73,6 +78,7 @@ mod patch;
 mod reading;
 mod reserve;
 mod segment;
+mod version;
 
 pub use failure::Failure;
 pub use log::Log;

@@ -8,6 +8,7 @@ mod recovery;
 use crate::failure::Failure;
 use crate::name::Names;
 use crate::segment::{Draft, Segment};
+use contract::layout::Layout;
 use contract::mark::Meaning;
 use contract::{Actor, Context, Disk, mark};
 use serde::{Serialize, de::DeserializeOwned};
@@ -32,13 +33,15 @@ pub struct Log<T> {
     files: Vec<Segment>,
     /// See [`Log::torn`].
     torn: u64,
+    /// The layout with which new files begin, if the log records it.
+    layout: Option<&'static Layout>,
     entries: PhantomData<fn() -> T>,
 }
 
 /// A story leaves out the files and salts, which mean nothing to the author of an actor.
 impl<T: fmt::Debug> fmt::Debug for Log<T> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let Log { prefix, file_bytes, names, start, files, torn, entries } = self;
+        let Log { prefix, file_bytes, names, start, files, torn, layout: _, entries } = self;
         if contract::report::is_story(f) {
             return f.debug_struct("Log").field("start", start).finish_non_exhaustive();
         }
@@ -51,6 +54,8 @@ impl<T: fmt::Debug> fmt::Debug for Log<T> {
 impl<T: Serialize + DeserializeOwned> Log<T> {
     /// Opens or creates the log of that name and passes its entries to `each` in order. They are durable.
     ///
+    /// The log records the [layout](contract::layout) of `T`, and refuses to open in a build that would misread it.
+    ///
     /// # Errors
     /// See the [table](crate).
     pub fn open<A: Actor>(
@@ -59,7 +64,8 @@ impl<T: Serialize + DeserializeOwned> Log<T> {
         mut each: impl FnMut(T),
     ) -> Result<Log<T>, Failure> {
         let random = ctx.random();
-        let opened = Log::recover((log, FILE_BYTES), random, &mut ctx.disk(), |_, entry| each(entry))?;
+        let empty = Log { layout: Some(Layout::of::<T>()), ..Log::empty(log, FILE_BYTES, random) };
+        let opened = empty.load(Self::rewrite, &mut ctx.disk(), |_, entry| each(entry))?;
         if opened.torn > 0 {
             ctx.mark(mark!("log.tail_cut", log = log, bytes = opened.torn).with_meaning(Meaning::TornWrite));
         }
@@ -179,7 +185,10 @@ impl<T: Serialize + DeserializeOwned> Log<T> {
         let Range { start, end: first } = kept;
         let previous = self.files.iter().rfind(|file| file.name().first < first);
         let name = self.names.following(self.prefix, previous.map_or(0, |file| file.name().number), start, first);
-        let created = Segment::create(name, disk, fill);
+        let created = Segment::create(name, disk, |draft| {
+            draft.describe(self.layout);
+            fill(draft)
+        });
         if let Err(Failure::Unknown(_)) = created
             && let Some(newest) = self.files.last_mut()
         {

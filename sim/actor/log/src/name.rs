@@ -97,6 +97,11 @@ impl Name {
         Failure::Damaged { file: self.path(), entry }
     }
 
+    /// The error for an intact file that this build cannot read.
+    pub(crate) fn of_other_version(&self, why: String) -> Failure {
+        Failure::OtherVersion { file: self.path(), why }
+    }
+
     /// The directory of the file.
     pub(crate) fn folder(&self) -> &'static str {
         folder_and_base(self.log).0

@@ -5,6 +5,7 @@ use crate::name::{self, Name, Names};
 use crate::reading::Contents;
 use crate::segment::{Draft, Segment};
 use contract::Disk;
+use contract::layout::Layout;
 use serde::{Serialize, de::DeserializeOwned};
 use std::ops::Range;
 
@@ -12,7 +13,8 @@ use std::ops::Range;
 /// end of the log is lost, the number of its entries is unknown, and later appends reuse their numbers.
 ///
 /// # Errors
-/// Those of the disk, and [`Failure::Damaged`] if a whole file is missing. It is safe to call again.
+/// Those of the disk, and [`Failure::Damaged`] if a whole file is missing. Intact entries of another version are not
+/// replaced: that is [`Failure::OtherVersion`]. It is safe to call again.
 pub fn patch<T: Serialize + DeserializeOwned>(
     log: &'static str,
     filler: &T,
@@ -25,6 +27,7 @@ pub fn patch<T: Serialize + DeserializeOwned>(
         let readable_to = file.next();
         file.close(disk);
         let end = live.get(index + 1).map_or(readable_to, |next| next.first);
+        contents.check_version(name, live.get(index + 1).map_or(u64::MAX, |next| next.first))?;
         if contents.lost.is_some() || readable_to < end {
             rewrite(*name, &contents, end, filler, disk)?;
         }
@@ -33,7 +36,7 @@ pub fn patch<T: Serialize + DeserializeOwned>(
 }
 
 /// The new file takes the name of the old one, because the next file refers to it.
-fn rewrite<T: Serialize>(
+fn rewrite<T: Serialize + DeserializeOwned>(
     name: Name,
     contents: &Contents<T>,
     end: u64,
@@ -43,6 +46,7 @@ fn rewrite<T: Serialize>(
     // The link to the damaged bytes is durable before the new file takes their name.
     name.set_aside(disk).and_then(|()| disk.sync_dir(name.folder())).map_err(Failure::Refused)?;
     let file = Segment::create(name, disk, |draft| {
+        draft.describe(contents.layout.is_some().then(Layout::of::<T>));
         let mut next = name.first;
         for group in &contents.groups {
             fill(draft, next..group.first, filler)?;

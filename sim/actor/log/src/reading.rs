@@ -5,6 +5,7 @@
 //! therefore read again, and every record that was valid in any read counts. Recovery cuts off what is missing, so
 //! that needs a series of reads that agree.
 
+use crate::version;
 use contract::codec::{self, CodecError, RecordAt};
 use contract::{Disk, DiskError, File, Open};
 use serde::de::DeserializeOwned;
@@ -45,6 +46,17 @@ pub struct Contents<T> {
     pub end_is_lost: bool,
     /// Bytes after the last group, left by a torn append.
     pub torn: u64,
+    /// The encoded layout of the entries, if the file has one.
+    pub(crate) layout: Option<Vec<u8>>,
+    /// The first entry of the earliest record that is intact, but does not decode.
+    pub(crate) undecodable: Option<(u64, CodecError)>,
+}
+
+/// What the reads of a file have shown so far. See [`Contents`].
+struct Found<T> {
+    groups: Vec<Group<T>>,
+    layout: Option<Vec<u8>>,
+    undecodable: Option<(u64, CodecError)>,
 }
 
 impl<T> Group<T> {
@@ -73,6 +85,25 @@ impl<T> Contents<T> {
     /// All entries that can be read.
     pub fn into_entries(self) -> impl Iterator<Item = T> {
         self.numbered().map(|(_, entry)| entry)
+    }
+}
+
+impl<T> Found<T> {
+    fn add(&mut self, group: Group<T>) {
+        // An earlier attempt may have found this record already. It may also have got bytes from
+        // before a `patch`, which keeps the file's checksums but moves its records.
+        let before = self.groups.partition_point(|known| known.place.end <= group.place.start);
+        let after = self.groups.partition_point(|known| known.place.start < group.place.end);
+        self.groups.drain(before..after);
+        self.groups.insert(before, group);
+    }
+
+    fn add_undecodable(&mut self, body: &[u8], error: CodecError) {
+        if let Ok((first, _)) = codec::decode_front::<u64>(body)
+            && self.undecodable.as_ref().is_none_or(|(known, _)| first < *known)
+        {
+            self.undecodable = Some((first, error));
+        }
     }
 }
 
@@ -105,12 +136,14 @@ pub(crate) struct Scan {
     pub end: u64,
     /// Groups that end before this entry are checked, but not decoded.
     pub wanted: u64,
+    /// Whether unreadable bytes before the first group may be a layout, and are worth reading again.
+    pub needs_layout: bool,
 }
 
 impl Scan {
     /// Fails only if no attempt could read a single byte, or if the reads keep contradicting each other.
     pub fn read<T: DeserializeOwned>(&self, disk: &mut Disk<'_>) -> Result<Contents<T>, DiskError> {
-        let mut groups = Vec::new();
+        let mut found = Found { groups: Vec::new(), layout: None, undecodable: None };
         let mut from = self.start.offset;
         // Damage counts only as far as every attempt shows it.
         let mut damaged_to = u64::MAX;
@@ -128,14 +161,16 @@ impl Scan {
                     if last_image.is_some_and(|last| image.contradicts(&last)) {
                         (attempt, contradictions) = (1, contradictions + 1);
                     }
-                    damaged_to = damaged_to.min(image.find_records(self, &mut groups));
+                    damaged_to = damaged_to.min(image.find_records(self, &mut found));
                     last_image = Some(image);
                 }
                 Err(error) => last_error = error,
             }
-            from = self.first_gap(&groups).offset;
+            let has_gap_in_front = found.groups.first().is_some_and(|first| first.place.start > 0);
+            let lacks_layout = self.needs_layout && found.layout.is_none() && has_gap_in_front;
+            from = if lacks_layout { self.start.offset } else { self.first_gap(&found.groups).offset };
             if from == self.end {
-                return Ok(self.contents(groups, 0));
+                return Ok(self.contents(found, 0));
             }
             if contradictions > CONTRADICTIONS_MAX {
                 return Err(DiskError::Io);
@@ -144,7 +179,7 @@ impl Scan {
         if last_image.is_none() {
             return Err(last_error);
         }
-        Ok(self.contents(groups, damaged_to))
+        Ok(self.contents(found, damaged_to))
     }
 
     /// The position up to which no entry is missing.
@@ -160,13 +195,14 @@ impl Scan {
     }
 
     /// Bytes behind the last group are lost entries if the damage reaches into them, and otherwise a torn append.
-    fn contents<T>(&self, groups: Vec<Group<T>>, damaged_to: u64) -> Contents<T> {
+    fn contents<T>(&self, found: Found<T>, damaged_to: u64) -> Contents<T> {
+        let Found { groups, layout, undecodable } = found;
         let gap = self.first_gap(&groups);
         let records_end = groups.last().map_or(self.start.offset, |group| group.place.end);
         assert!(gap.offset <= records_end && records_end <= self.end, "records lie inside their file");
         let end_is_lost = damaged_to > records_end;
         let lost = (end_is_lost || gap.offset < records_end).then_some(gap.entry);
-        Contents { groups, lost, end_is_lost, torn: self.end - records_end }
+        Contents { groups, lost, end_is_lost, torn: self.end - records_end, layout, undecodable }
     }
 }
 
@@ -241,23 +277,25 @@ impl Image {
 
     /// Merges all valid records into `found`, ordered by offset. Returns the end of the last data that is neither a
     /// record of this type nor a torn append: a bad sector, or a valid record of another version.
-    fn find_records<T: DeserializeOwned>(&self, scan: &Scan, found: &mut Vec<Group<T>>) -> u64 {
+    fn find_records<T: DeserializeOwned>(&self, scan: &Scan, found: &mut Found<T>) -> u64 {
         let mut damaged_to = self.unreadable_to;
         let mut at = 0;
+        if self.start == 0
+            && let Some((layout, next)) = version::read_layout(scan.checksum_base, &self.bytes)
+        {
+            (found.layout, at) = (Some(layout.to_vec()), next);
+        }
         loop {
             match codec::read_record_at(scan.checksum_base.wrapping_add(self.start), &self.bytes, at) {
                 RecordAt::Record(body, next) => {
                     assert!(next > at, "reading goes forward");
                     let place = self.start + at as u64..self.start + next as u64;
-                    if let Ok(group) = Group::decode(body, scan.wanted, place.clone()) {
-                        // An earlier attempt may have found this record already. It may also have got bytes from
-                        // before a `patch`, which keeps the file's checksums but moves its records.
-                        let before = found.partition_point(|known| known.place.end <= place.start);
-                        let after = found.partition_point(|known| known.place.start < place.end);
-                        found.drain(before..after);
-                        found.insert(before, group);
-                    } else {
-                        damaged_to = damaged_to.max(place.end);
+                    match Group::decode(body, scan.wanted, place.clone()) {
+                        Ok(group) => found.add(group),
+                        Err(error) => {
+                            found.add_undecodable(body, error);
+                            damaged_to = damaged_to.max(place.end);
+                        }
                     }
                     at = next;
                 }

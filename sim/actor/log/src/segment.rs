@@ -16,7 +16,9 @@ use crate::entry_text;
 use crate::failure::Failure;
 use crate::name::{Name, Names};
 use crate::reading::{self, Contents, Position, Scan};
+use crate::version;
 use contract::codec::{self, CodecError};
+use contract::layout::Layout;
 use contract::{Disk, DiskError, File, Open};
 use serde::{Serialize, de::DeserializeOwned};
 use std::ops::Range;
@@ -54,6 +56,8 @@ pub struct Segment {
     health: Health,
     /// A sparse index: where some groups begin, in order.
     index: Vec<Position>,
+    /// Written before the first group, so that an empty file needs no space.
+    layout: Option<&'static Layout>,
 }
 
 /// A file that is being created.
@@ -101,9 +105,18 @@ impl Segment {
     /// # Errors
     /// When the disk refuses to open the file, or no part of it can be read.
     pub fn open<T: DeserializeOwned>(name: Name, disk: &mut Disk<'_>) -> Result<(Segment, Contents<T>), DiskError> {
+        Segment::open_with(name, false, disk)
+    }
+
+    /// Like [`Segment::open`]. See [`Scan::needs_layout`].
+    pub(crate) fn open_with<T: DeserializeOwned>(
+        name: Name,
+        needs_layout: bool,
+        disk: &mut Disk<'_>,
+    ) -> Result<(Segment, Contents<T>), DiskError> {
         let file = reading::open(&name.to_string(), disk)?;
         let mut segment = Segment::empty(name, file, Health::ReadOnly);
-        let read = disk.len(file).and_then(|len| segment.scan_to(len).read(disk));
+        let read = disk.len(file).and_then(|len| Scan { needs_layout, ..segment.scan_to(len) }.read(disk));
         let contents = read.inspect_err(|_| disk.close(file))?;
         for group in &contents.groups {
             segment.advance(group.next(), group.place.clone());
@@ -112,7 +125,7 @@ impl Segment {
     }
 
     fn empty(name: Name, file: File, health: Health) -> Segment {
-        Segment { name, path: name.path(), file, end: 0, next: name.first, health, index: Vec::new() }
+        Segment { name, path: name.path(), file, end: 0, next: name.first, health, index: Vec::new(), layout: None }
     }
 
     /// The name of the file.
@@ -224,8 +237,12 @@ impl Segment {
 
     /// Encodes a group into `out` and returns the byte range of its record.
     fn encode<T: Serialize>(&self, distance: usize, entries: &[T], out: &mut Vec<u8>) -> Result<Range<u64>, Failure> {
+        let len = out.len();
+        if let Some(layout) = self.layout.filter(|_| self.end == 0) {
+            version::write_layout(self.name.checksum_base(), layout, out).map_err(|_| Failure::TooLong)?;
+        }
         out.resize(out.len() + distance, 0);
-        let start = self.end + distance as u64;
+        let start = self.end + (out.len() - len) as u64;
         let before = out.len();
         let checksum_seed = self.name.checksum_base().wrapping_add(start);
         let written = codec::write_value_at(checksum_seed, &(self.next, entries), out);
@@ -273,13 +290,14 @@ impl Segment {
     /// A scan of all entries up to offset `end`.
     fn scan_to(&self, end: u64) -> Scan {
         let start = Position { entry: self.name.first, offset: 0 };
-        Scan { file: self.file, checksum_base: self.name.checksum_base(), start, end, wanted: 0 }
+        Scan { file: self.file, checksum_base: self.name.checksum_base(), start, end, wanted: 0, needs_layout: false }
     }
 
     /// Reads records that were complete before, so even a torn end is damage.
     fn read_intact<T: DeserializeOwned>(&self, scan: &Scan, disk: &mut Disk<'_>) -> Result<Contents<T>, Failure> {
         let contents = scan.read(disk).map_err(Failure::Refused)?;
         if contents.lost.is_some() || contents.torn > 0 {
+            contents.check_version(&self.name, u64::MAX)?;
             return Err(self.name.damaged_at(contents.lost.unwrap_or(scan.start.entry)));
         }
         Ok(contents)
@@ -404,6 +422,11 @@ impl Draft<'_, '_> {
         self.disk.narrate_entries(self.segment.name.log, &|| entry_text::of_all(entries));
         self.segment.advance(self.segment.next + entries.len() as u64, place);
         if self.buffer.len() >= FLUSH_BYTES { self.flush() } else { Ok(()) }
+    }
+
+    /// Lets the file begin with the layout of its entries. Call it before anything is added.
+    pub(crate) fn describe(&mut self, layout: Option<&'static Layout>) {
+        self.segment.layout = layout;
     }
 
     /// Adds a record without entries, so that damage to the one before it does not look like a torn append.

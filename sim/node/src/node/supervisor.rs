@@ -1,6 +1,7 @@
 //! Keeps a node running: starts it again after a pause if one of its processes halts or panics.
 //!
 //! A node that keeps failing is given up, so that whoever started it notices. On a full disk it keeps trying.
+//! After a [permanent](contract::Halt::permanent) halt it is given up at once.
 
 use super::cluster::Cluster;
 use super::damage::Damage;
@@ -199,6 +200,9 @@ impl Supervisor<'_> {
                 Err(error) if failures == 0 && !ExitStatus::from(error.clone()).is_out_of_space() => return Err(error),
                 Err(error) => error.into(),
                 Ok(Ended::Stopped(status) | Ended::Failed(status @ ExitStatus::Stuck)) => return Ok(status),
+                Ok(Ended::Failed(ExitStatus::Halted(halt))) if halt.is_permanent() => {
+                    return Ok(ExitStatus::Halted(halt));
+                }
                 Ok(Ended::Failed(status)) => {
                     self.damage.after_failure().await;
                     status

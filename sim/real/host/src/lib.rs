@@ -79,8 +79,8 @@ pub use machine::MachineFault;
 pub use marks::{Channel, JsonLines, MarkSink};
 #[cfg(feature = "cluster")]
 pub use net::{
-    Address, Folders, Limits, LinkFault, NamedAnswer, NamedGreeting, Names, Network, Problem, Security, gate, owner,
-    stats, tls,
+    Address, Folders, Limits, LinkFault, NamedAnswer, NamedGreeting, Names, Network, PeerLayouts, Problem, Refusal,
+    Security, gate, owner, stats, tls,
 };
 #[cfg(feature = "cluster")]
 pub use node::{LocalProcess, Node, NodeConfig, NodeError};

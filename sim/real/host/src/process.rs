@@ -169,7 +169,13 @@ impl Handler<Deliver> for ProcessActor {
         self.host.trace = trace;
         self.run(from, |cell, host| match content {
             Content::Value(payload) => cell.deliver(from, payload, host),
-            Content::Bytes { protocol, body } => cell.deliver_bytes(from, protocol, &body, host),
+            Content::Bytes { protocol, body, layout } => {
+                let handled = cell.deliver_checked(from, (protocol, &body), layout.as_deref(), host);
+                if let Err(Stop::Refused(refused)) = &handled {
+                    host.router.refuse(host.me, from, (protocol, &body), refused.to_string());
+                }
+                handled
+            }
         });
         self.host.trace = None;
         drop(span);
@@ -204,14 +210,18 @@ impl ProcessActor {
     }
 
     /// Runs one handler. After a panic the state is never looked at again, which is what unwind safety asks.
-    fn run(&mut self, from: ProcessId, handler: impl FnOnce(&mut dyn Cell, &mut ProcessHost) -> Result<(), Stop>) {
+    fn run(
+        &mut self,
+        from: ProcessId,
+        handler: impl FnOnce(&mut (dyn Cell + 'static), &mut ProcessHost) -> Result<(), Stop>,
+    ) {
         let State::Running(cell) = &mut self.state else { return };
         let host = &mut self.host;
         match catch_unwind(AssertUnwindSafe(|| handler(&mut **cell, host))) {
             Ok(Ok(())) => {}
             Ok(Err(Stop::Refused(refused))) => {
                 host.stats.add(Count::Refused, 1);
-                host.mark(mark!("system.refused", from = from.0, why = format!("{refused:?}")));
+                host.mark(mark!("system.refused", from = from.0, why = refused.to_string()));
             }
             Ok(Err(Stop::Halt(halt))) => self.exit(Exit::Halted(halt)),
             Err(panic) => self.exit(Exit::Panicked(panic_text(&*panic))),

@@ -89,11 +89,12 @@ pub enum ExitStatus {
 }
 
 impl ExitStatus {
-    /// The exit status of the OS process: 0 stopped, 20 halted, 21 panicked, 22 could not start, 24 stuck. One more
-    /// is given elsewhere: [`MARKS_LOST`](crate::marks::MARKS_LOST).
+    /// The exit status of the OS process: 0 stopped, 20 halted, 21 panicked, 22 could not start, 24 stuck, 25 halted
+    /// for good. One more is given elsewhere: [`MARKS_LOST`](crate::marks::MARKS_LOST).
     pub fn code(&self) -> u8 {
         match self {
             ExitStatus::Stopped => 0,
+            ExitStatus::Halted(halt) if halt.is_permanent() => 25,
             ExitStatus::Halted(_) => 20,
             ExitStatus::Panicked(_) => 21,
             ExitStatus::CouldNotStart(_) => 22,

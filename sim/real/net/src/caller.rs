@@ -8,6 +8,7 @@ use crate::clients;
 use crate::context::Context;
 use crate::dial::{Dial, Dialled};
 use crate::gate::read_cookie;
+use crate::layouts::PeerLayouts;
 use crate::limits::Limits;
 use crate::link;
 use crate::problems::Problem;
@@ -17,6 +18,8 @@ use crate::security::Expected;
 use crate::stats::End;
 use crate::wire::{self, ANYONE, FrameReader, Greeting, HEARTBEAT, ReadHalf, WriteHalf};
 use contract::codec::Frame;
+use contract::layout::Layout;
+use contract::message::Description;
 use contract::{ProcessId, Protocol};
 use std::net::SocketAddr;
 use std::sync::Arc;
@@ -40,6 +43,11 @@ impl Outbox {
     /// Where replies go.
     pub fn id(&self) -> ProcessId {
         self.id
+    }
+
+    /// Lets the node check the messages of this type that follow, and send a [`Refusal`](crate::Refusal) if it has no use for them.
+    pub fn announce(&self, description: Description) {
+        self.queue.layouts.add(description);
     }
 
     /// Queues a message. If the queue is full, the oldest messages are dropped. The nodes log what they do because of a
@@ -96,25 +104,30 @@ impl Caller {
         &self.outbox
     }
 
-    /// Sends what is queued, and passes each received message to `hear`, until the connection ends. Returns why it did.
-    pub async fn run(mut self, mut hear: impl FnMut(Protocol, Vec<u8>)) -> End {
+    /// Sends what is queued, and passes each received message with its layout to `hear`, until the connection ends. Returns
+    /// why it did.
+    pub async fn run(mut self, mut hear: impl FnMut(Protocol, Vec<u8>, Option<&Layout>)) -> End {
         let id = self.outbox.id;
         let idle = self.context.limits.idle_timeout;
         let receive = async {
+            let mut layouts = PeerLayouts::default();
             loop {
                 match wire::receive_traced(&mut self.reader, idle).await.map(|(frame, _)| frame) {
                     Ok(frame) if frame.to != id => return End::Receiver,
-                    Ok(frame) if frame.protocol == HEARTBEAT => {}
-                    Ok(frame) => hear(frame.protocol, frame.body),
+                    Ok(frame) if frame.protocol == HEARTBEAT => {
+                        if let Err(end) = layouts.hear(&frame.body) {
+                            return end;
+                        }
+                    }
+                    Ok(frame) => hear(frame.protocol, frame.body, layouts.layout(frame.protocol).map(Arc::as_ref)),
                     Err(end) => return end,
                 }
             }
         };
-        let heartbeat = wire::heartbeat(id, ANYONE);
         tokio::select! {
             biased;
             end = receive => end,
-            end = link::write_queue(&self.outbox.queue, &mut self.writer, heartbeat, None, &self.context) => end,
+            end = link::write_queue(&self.outbox.queue, &mut self.writer, (id, ANYONE), None, &self.context) => end,
         }
     }
 }

@@ -8,6 +8,7 @@ use crate::clients;
 use crate::context::Context;
 use crate::dial::Failure;
 use crate::gate::Gate;
+use crate::layouts::PeerLayouts;
 use crate::link;
 use crate::names::Names;
 use crate::owner::key::Exchange;
@@ -21,6 +22,7 @@ use crate::wire::{
     self, ANYONE, FrameReader, Greeting, HEARTBEAT, NAMED_GREETING, NamedAnswer, NamedGreeting, ReadHalf, WriteHalf,
 };
 use contract::codec::{self, Frame};
+use contract::message::ForChild;
 use contract::{Duration, ProcessId};
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::{IpAddr, SocketAddr};
@@ -271,8 +273,9 @@ impl Connection {
         let origin = Origin { peer, local, link: acceptor.router.queue(local, peer) };
         let receive = async {
             let mut is_first = true;
+            let mut layouts = PeerLayouts::default();
             loop {
-                if let Err(end) = receive_one(&mut reader, &origin, acceptor, is_first).await {
+                if let Err(end) = receive_one(&mut reader, &mut layouts, &origin, acceptor, is_first).await {
                     return end;
                 }
                 is_first = false;
@@ -287,7 +290,7 @@ impl Connection {
         let end = tokio::select! {
             biased;
             end = receive => end,
-            end = link::write_queue(&queue, &mut writer, wire::heartbeat(local, peer), None, &acceptor.context) => end,
+            end = link::write_queue(&queue, &mut writer, (local, peer), None, &acceptor.context) => end,
         };
         if local == ANYONE {
             clients.remove(peer);
@@ -307,6 +310,7 @@ struct Origin<'a> {
 /// Reads one frame and delivers it; waits while the mailbox is full.
 async fn receive_one(
     reader: &mut FrameReader<ReadHalf>,
+    layouts: &mut PeerLayouts,
     &Origin { peer, local, link }: &Origin<'_>,
     acceptor: &Acceptor,
     is_first: bool,
@@ -324,13 +328,25 @@ async fn receive_one(
     }
     if frame.protocol == HEARTBEAT && frame.to == local {
         let must_greet_by_name = frame.body == wire::KNOWS_NAMES && context.names.get().is_some();
-        return if must_greet_by_name { Err(End::Greeting) } else { Ok(()) };
+        return if must_greet_by_name { Err(End::Greeting) } else { layouts.hear(&frame.body) };
     }
     if let Some(delay) = link.and_then(|link| link.faults.slowness()) {
         sleep(delay).await;
     }
-    let mailbox = acceptor.receiver(local, &frame)?;
-    let content = Content::Bytes { protocol: frame.protocol, body: frame.body };
+    let mailbox = match (acceptor.receiver(local, &frame), layouts.name(frame.protocol)) {
+        (Ok(mailbox), _) => mailbox,
+        (Err(_), Some(request)) if local == ANYONE && frame.to == ANYONE => {
+            context.stats.add(Count::Refused, 1);
+            tracing::warn!(request, "refused a client's request that no process of this node handles");
+            let why = format!("none of its processes handles {request}");
+            acceptor.router.refuse(local, peer, (frame.protocol, &frame.body), why);
+            return Ok(());
+        }
+        // A client that has announced nothing understands no refusal either.
+        (Err(end), _) => return Err(end),
+    };
+    let layout = layouts.layout(ForChild::target(frame.protocol, &frame.body).1).cloned();
+    let content = Content::Bytes { protocol: frame.protocol, body: frame.body, layout };
     if !mailbox.deliver(Delivery { from: peer, trace, content }).await {
         context.stats.add(Count::DroppedMailbox, 1);
         return Err(End::Receiver);

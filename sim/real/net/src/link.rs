@@ -111,11 +111,10 @@ impl Link {
     /// sends heartbeats.
     async fn pump(&self, dialled: Dialled) -> End {
         let Dialled { mut reader, mut writer, from, to, renumbering } = dialled;
-        let heartbeat = wire::heartbeat(from, to);
         tokio::select! {
             biased;
             end = self.listen(&mut reader, to) => end,
-            end = write_queue(&self.queue, &mut writer, heartbeat, renumbering.as_ref(), &self.context) => end,
+            end = write_queue(&self.queue, &mut writer, (from, to), renumbering.as_ref(), &self.context) => end,
         }
     }
 
@@ -135,12 +134,14 @@ impl Link {
 pub(crate) async fn write_queue(
     queue: &OutQueue,
     writer: &mut WriteHalf,
-    heartbeat: Vec<u8>,
+    (from, to): (ProcessId, ProcessId),
     renumbering: Option<&Renumbering>,
     context: &Context,
 ) -> End {
     let limits = &context.limits;
+    let heartbeat = wire::heartbeat(from, to);
     let mut batch = heartbeat.clone();
+    let mut announced = 0;
     loop {
         if queue.faults.dead().await {
             return End::System;
@@ -156,6 +157,11 @@ pub(crate) async fn write_queue(
         match timeout(limits.heartbeat, queue.ready()).await {
             Ok(()) => fill_batch(&mut batch, queue, renumbering, &context.stats),
             Err(_) => batch.extend_from_slice(&heartbeat),
+        }
+        // Only after the batch is taken are the layouts of all its messages sure to be listed.
+        for body in queue.layouts.after(announced) {
+            batch.splice(..0, wire::announcement(from, to, body));
+            announced += 1;
         }
     }
 }

@@ -1,6 +1,7 @@
 //! Frames to be sent to one peer: bounded in number and bytes, oldest dropped first.
 
 use crate::faults::Faults;
+use crate::layouts::SentLayouts;
 use std::collections::VecDeque;
 use std::sync::{Mutex, MutexGuard, PoisonError};
 use tokio::sync::Notify;
@@ -18,6 +19,7 @@ pub(crate) struct OutQueue {
     waiting: Mutex<Waiting>,
     filled: Notify,
     pub(crate) faults: Faults,
+    pub(crate) layouts: SentLayouts,
 }
 
 /// The frames, one after the other, so that many of them can be taken with one copy.
@@ -37,7 +39,7 @@ impl OutQueue {
         let waiting = Mutex::default();
         let filled = Notify::new();
         let faults = Faults::default();
-        OutQueue { frames_max, bytes_max, waiting, filled, faults }
+        OutQueue { frames_max, bytes_max, waiting, filled, faults, layouts: SentLayouts::default() }
     }
 
     /// Adds a frame and returns how many older ones it pushed out. A single frame always fits.

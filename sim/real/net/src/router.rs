@@ -5,12 +5,14 @@
 use crate::clients;
 use crate::context::Context;
 use crate::faults::{Faults, LinkFault};
+use crate::layouts::Refusal;
 use crate::link::Link;
 use crate::queue::OutQueue;
 use crate::stats::Count;
 use crate::wire;
 pub use crate::wire::Trace;
 use contract::codec::{CodecError, FRAME_HEADER, Frame};
+use contract::layout::Layout;
 use contract::{Payload, ProcessId, Protocol};
 use std::collections::BTreeMap;
 use std::future::Future;
@@ -43,6 +45,8 @@ pub enum Content {
         protocol: Protocol,
         /// Its encoding.
         body: Vec<u8>,
+        /// The layout of the sender's type, unless it runs a release that announces none.
+        layout: Option<Arc<Layout>>,
     },
 }
 
@@ -150,10 +154,20 @@ impl Router {
         let mut ids = Vec::new();
         let encoded = frame(from, to, &*payload, trace, &mut ids);
         let bytes = encoded.inspect_err(|_| self.context.stats.add(Count::Unsendable, 1))?;
+        queue.layouts.add(payload.describe());
         if queue.faults.pass(&bytes) {
             self.context.stats.add(Count::DroppedQueue, queue.push_with_ids(&bytes, ids));
         }
         Ok(())
+    }
+
+    /// Tells the sender of a message that it was refused, if that is a client. A process of the cluster keeps retrying, which
+    /// succeeds once both run the same build.
+    pub fn refuse(&self, receiver: ProcessId, sender: ProcessId, (protocol, body): (Protocol, &[u8]), why: String) {
+        if clients::is_client(sender) {
+            // If even this cannot be sent, the client's deadline ends its wait.
+            let _ = self.send(receiver, sender, Box::new(Refusal::of(protocol, body, why)), None);
+        }
     }
 
     /// Begins a fault in the links to `peers`. Must be called in a runtime. `id` distinguishes it from other faults.

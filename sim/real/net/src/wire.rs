@@ -55,7 +55,7 @@ pub(crate) const NAMED_GREETING: Protocol = Protocol::of("host.greeting/2");
 /// If its greeting by name goes unanswered, a node of 0.1.2 greets by number, and sends a heartbeat with this body
 /// before any message. Its numbers may differ from ours, so we close that connection, and it tries by name again.
 pub(crate) const KNOWS_NAMES: &[u8] = b"host.greeting/2";
-/// The protocol of heartbeats. Their body is empty, a [cookie](crate::gate) or [`KNOWS_NAMES`].
+/// The protocol of heartbeats. Their body is empty, a [cookie](crate::gate), a [layout](crate::layouts) or [`KNOWS_NAMES`].
 pub(crate) const HEARTBEAT: Protocol = Protocol::of("host.heartbeat/1");
 
 /// The protocol in which both sides prove that they can read [the node's key](crate::owner), before they greet.
@@ -133,6 +133,11 @@ pub(crate) fn heartbeat(from: ProcessId, to: ProcessId) -> Vec<u8> {
 /// The bytes of a heartbeat that carries a cookie.
 pub(crate) fn cookie(from: ProcessId, to: ProcessId, cookie: Vec<u8>) -> Vec<u8> {
     control(from, to, HEARTBEAT, cookie)
+}
+
+/// The bytes of a heartbeat that announces a layout.
+pub(crate) fn announcement(from: ProcessId, to: ProcessId, body: Vec<u8>) -> Vec<u8> {
+    control(from, to, HEARTBEAT, body)
 }
 
 /// The bytes that go before a frame which belongs to the request `trace`; none if it belongs to no request.

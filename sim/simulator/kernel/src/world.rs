@@ -397,7 +397,8 @@ impl World {
         let mut host = ProcessHost::new(self, to, event, identity);
         let result = if as_bytes {
             let bytes = std::mem::take(&mut host.world.scratch);
-            let result = host.run(|host| cell.deliver_bytes(from, protocol, &bytes, host));
+            let written = (!host.world.plan.other_builds.is_empty()).then(|| payload.describe().layout);
+            let result = host.run(|host| cell.deliver_checked(from, (protocol, &bytes), written, host));
             host.world.scratch = bytes;
             result
         } else {
@@ -431,7 +432,7 @@ impl World {
                 let record = Record::of_process(What::Refuse, process, 0);
                 self.trace.push(self.now, Record { cause: self.trace.events(), other: process.0, ..record });
                 if self.trace.narrates() {
-                    self.remark(format!("{refused:?}"));
+                    self.remark(refused.to_string());
                 }
             }
             Stop::Halt(halt) => {

@@ -73,6 +73,9 @@ mod tests {
         fn accepts(_: Protocol) -> bool {
             false
         }
+        fn describe(_: Protocol) -> Option<contract::message::Description> {
+            None
+        }
     }
 
     #[derive(Clone, Debug)]

@@ -77,7 +77,11 @@ pub(super) async fn trim(args: &TrimArgs) -> Result<ExitCode, Failure> {
         }
         Ok(_) => refused(REPLACED, "check the LSN again"),
         Err(error) => Failure {
-            code: if progress.is_some() || matches!(error, AskError::Unanswered(_)) { UNKNOWN } else { UNAVAILABLE },
+            code: if progress.is_some() || matches!(error, AskError::Unanswered(_) | AskError::Unreadable(_)) {
+                UNKNOWN
+            } else {
+                UNAVAILABLE
+            },
             error: format!("the primary has not confirmed the trim: {error}"),
             remedy: "repeat the command, which is safe".to_owned(),
         },

@@ -8,7 +8,7 @@ use super::Planted;
 use super::tree::{Due, Kind, Mail, NEXT_JOB, Pace, ROOT, TURN, Task, Tree, mix};
 use crate::{Service, Serving, Supervision};
 use contract::cell::{Blueprint, Cell, Stop};
-use contract::message::{ForChild, Refused};
+use contract::message::{Description, ForChild, Refused};
 use contract::report::{Style, View};
 use contract::timer::Alarm;
 use contract::{Duration, Halt, Host, Payload, ProcessId, Protocol, mark};
@@ -62,7 +62,7 @@ impl Tree {
     fn next_job(&mut self, host: &mut dyn Host) -> Result<(), Stop> {
         match self.jobs.pop_front().map_or(Ok(()), |job| self.work(job, host)) {
             // The host would blame the message that it has just delivered, and the other jobs must go on.
-            Err(Stop::Refused(why)) => host.mark(mark!("actor.refused", path = "/", why = format!("{why:?}"))),
+            Err(Stop::Refused(why)) => host.mark(mark!("actor.refused", path = "/", why = why.to_string())),
             done => done?,
         }
         Ok(())
@@ -149,6 +149,10 @@ impl Cell for Tree {
             self.hear(ROOT, from, Mail::Bytes(protocol, bytes.into()), host)?;
         }
         self.go_on(host)
+    }
+
+    fn describe(&self, child: u64, protocol: Protocol) -> Option<Description> {
+        self.nodes.peek(child, |node| node.blueprint.describe(protocol))?
     }
 
     fn fire(&mut self, alarm: Alarm, host: &mut dyn Host) -> Result<bool, Stop> {

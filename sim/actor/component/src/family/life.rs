@@ -112,7 +112,11 @@ impl Tree {
             (Ok(Ok(())), false) => {}
             (Ok(Ok(())), true) => self.end(id, &Why::Stopped, false, host),
             (Ok(Err(Stop::Refused(why))), _) => {
-                host.mark(mark!("actor.refused", path = &*self.node(id).path, why = format!("{why:?}")));
+                host.mark(mark!("actor.refused", path = &*self.node(id).path, why = why.to_string()));
+            }
+            // Restarts would only hide it.
+            (Ok(Err(Stop::Halt(halt))), _) if halt.is_permanent() => {
+                return Err(Halt::permanent(format!("{}: {halt}", self.node(id).path)).into());
             }
             (Ok(Err(Stop::Halt(halt))), _) => return self.fail(id, halt.reason, host),
             (Err(panic), _) => {

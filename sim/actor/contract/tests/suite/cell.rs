@@ -2,7 +2,6 @@
 
 use crate::fake::{Ask, FakeHost, Foreign, Recorder, Tell};
 use contract::cell::{Cell, Stop, blueprint};
-use contract::codec::CodecError;
 use contract::message::Refused;
 use contract::timer::Alarm;
 use contract::{Halt, Message, Payload, ProcessId};
@@ -52,7 +51,7 @@ fn what_a_peer_gets_wrong_is_refused_and_the_process_goes_on() {
     assert_eq!(cell.deliver_bytes(PEER, Foreign::PROTOCOL, &[1], &mut host), Err(unknown));
     for bytes in [&[][..], &[9], &[0, 3, b'k'], &[0, 1, b'k', 0]] {
         let refusal = cell.deliver_bytes(PEER, Ask::PROTOCOL, bytes, &mut host);
-        let malformed = matches!(refusal, Err(Stop::Refused(Refused::Malformed(CodecError::Invalid(_)))));
+        let malformed = matches!(refusal, Err(Stop::Refused(Refused::Unreadable { message: Ask::NAME, .. })));
         assert!(malformed, "{bytes:?} gave {refusal:?}");
     }
     assert_eq!(cell.inspect(), before);

@@ -11,6 +11,7 @@ use crate::name::{self, Name, Names};
 use crate::reading::Contents;
 use crate::reserve::{self, Reserve};
 use crate::segment::{Draft, Segment, create_new};
+use contract::layout::Layout;
 use contract::{Disk, DiskError};
 use serde::{Serialize, de::DeserializeOwned};
 use std::marker::PhantomData;
@@ -23,6 +24,9 @@ type Repair<T> = fn(&mut Log<T>, Segment, &Contents<T>, &mut Disk<'_>) -> Result
 impl<T: Serialize + DeserializeOwned> Log<T> {
     /// Like [`Log::open`], but starts a new file after about `file_bytes` and also passes the entries' numbers.
     /// `random` must differ between starts of the process: see [`Names::new`].
+    ///
+    /// It is for stores that manage their own format and space. It checks and keeps a layout that [`Log::open`] has
+    /// recorded, but adds none to other logs.
     ///
     /// # Errors
     /// Same as [`Log::open`].
@@ -99,7 +103,7 @@ impl<T: Serialize + DeserializeOwned> Log<T> {
         Log::empty(log, file_bytes, random).load(Self::only_sync, disk, each)
     }
 
-    fn empty(prefix: &'static str, file_bytes: u64, random: u64) -> Log<T> {
+    pub(super) fn empty(prefix: &'static str, file_bytes: u64, random: u64) -> Log<T> {
         Log {
             prefix,
             file_bytes,
@@ -107,11 +111,17 @@ impl<T: Serialize + DeserializeOwned> Log<T> {
             start: 1,
             files: Vec::new(),
             torn: 0,
+            layout: None,
             entries: PhantomData,
         }
     }
 
-    fn load(mut self, repair: Repair<T>, disk: &mut Disk<'_>, mut each: impl FnMut(u64, T)) -> Result<Log<T>, Failure> {
+    pub(super) fn load(
+        mut self,
+        repair: Repair<T>,
+        disk: &mut Disk<'_>,
+        mut each: impl FnMut(u64, T),
+    ) -> Result<Log<T>, Failure> {
         let found = self.names.find(self.prefix, disk).map_err(Failure::Refused)?;
         let live = name::live(&found).map_err(|orphan| Failure::Damaged {
             file: orphan.to_string(),
@@ -138,7 +148,7 @@ impl<T: Serialize + DeserializeOwned> Log<T> {
         let Some((newest, older)) = live.split_last() else { return Ok(()) };
         self.start = newest.start;
         for (name, successor) in older.iter().zip(&live[1..]) {
-            let (file, contents) = Segment::open(*name, disk).map_err(Failure::Refused)?;
+            let (file, contents) = self.open_file(*name, successor.first, disk)?;
             let first_missing = contents.lost.unwrap_or(file.next());
             self.files.push(file);
             // Damage does no harm to entries that the successor has replaced.
@@ -152,7 +162,7 @@ impl<T: Serialize + DeserializeOwned> Log<T> {
             }
         }
 
-        let (file, contents) = Segment::open::<T>(*newest, disk).map_err(Failure::Refused)?;
+        let (file, contents) = self.open_file(*newest, u64::MAX, disk)?;
         if let Some(first_missing) = contents.lost {
             file.close(disk);
             return Err(newest.damaged_at(first_missing));
@@ -165,6 +175,19 @@ impl<T: Serialize + DeserializeOwned> Log<T> {
         Ok(())
     }
 
+    /// Reads a file whose entries count up to number `end`, unless another version wrote it.
+    fn open_file(&mut self, name: Name, end: u64, disk: &mut Disk<'_>) -> Result<(Segment, Contents<T>), Failure> {
+        let (file, contents) = Segment::open_with(name, self.layout.is_some(), disk).map_err(Failure::Refused)?;
+        if let Err(failure) = contents.check_version(&name, end) {
+            file.close(disk);
+            return Err(failure);
+        }
+        if contents.layout.is_some() {
+            self.layout.get_or_insert_with(Layout::of::<T>);
+        }
+        Ok((file, contents))
+    }
+
     fn remove_replaced(&self, found: &[Name], disk: &mut Disk<'_>) {
         for name in found {
             if !self.files.iter().any(|file| file.name() == name) {
@@ -175,7 +198,12 @@ impl<T: Serialize + DeserializeOwned> Log<T> {
     }
 
     /// The repair of [`Log::recover`].
-    fn rewrite(&mut self, newest: Segment, contents: &Contents<T>, disk: &mut Disk<'_>) -> Result<(), Failure> {
+    pub(super) fn rewrite(
+        &mut self,
+        newest: Segment,
+        contents: &Contents<T>,
+        disk: &mut Disk<'_>,
+    ) -> Result<(), Failure> {
         let name = *newest.name();
         newest.close(disk);
         self.replace_by_copy(name, contents, disk)

@@ -6,3 +6,4 @@ mod model;
 mod repair;
 mod segment;
 mod start;
+mod versions;

@@ -48,6 +48,8 @@ enum Start {
     Kept(u64, u64),
     /// The number of the first missing entry.
     Damaged(u64),
+    /// The file is intact, but does not decode.
+    OtherVersion,
     /// The disk could not be read.
     Refused,
 }
@@ -60,6 +62,7 @@ fn start(disk: &mut FakeDisk) -> Start {
             assert_eq!(disk.paths(), before.paths(), "nothing is changed");
             match failure {
                 Failure::Damaged { entry, .. } => Start::Damaged(entry),
+                Failure::OtherVersion { .. } => Start::OtherVersion,
                 Failure::Refused(_) => Start::Refused,
                 other => panic!("{other}"),
             }
@@ -83,7 +86,7 @@ fn each_row_of_the_table() {
         ("rot in the last record, behind a seal", || a_rotten_end(true), Start::Damaged(5)),
         ("a record behind a gap", || changed(LONG, |bytes| bytes[RECORD + 99] ^= 1), Start::Damaged(2)),
         ("an unreadable sector at the end", an_unreadable_end, Start::Damaged(5)),
-        ("another version's record", another_version, Start::Damaged(2)),
+        ("another version's record", another_version, Start::OtherVersion),
         ("an older file that ends early", an_older_file_that_ends_early, Start::Damaged(2)),
         ("a lost file", a_lost_file, Start::Damaged(1)),
         ("readings that differ", readings_that_differ, Start::Kept(5, 0)),

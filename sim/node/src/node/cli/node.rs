@@ -24,7 +24,7 @@ const AFTER: &str = "Examples:
 Exit codes:
   0 stopped as asked · 2 usage or a bad cluster file · 20 an actor halted repeatedly
   21 an actor panicked repeatedly · 22 could not start: an address or a data folder cannot be used
-  24 did not stop in time, because its disk hangs";
+  24 did not stop in time, because its disk hangs · 25 another version wrote its log";
 
 #[derive(Parser)]
 #[command(name = "stormproof node", bin_name = "stormproof node", about = ABOUT, max_term_width = 110, after_help = AFTER)]

@@ -12,6 +12,7 @@ mod tests;
 use calls::Taped;
 use contract::cell::{Blueprint, Cell, Stop};
 use contract::host::Host;
+use contract::message::Description;
 use contract::timer::Alarm;
 use contract::{Halt, Payload, ProcessId, Protocol, Time};
 use serde::{Deserialize, Serialize};
@@ -100,6 +101,9 @@ impl Cell for Recording {
     ) -> Result<(), Stop> {
         let event = Event::Message(from, protocol);
         record(&mut self.tape, event, body, host, |host| self.cell.deliver_bytes(from, protocol, body, host))
+    }
+    fn describe(&self, child: u64, protocol: Protocol) -> Option<Description> {
+        self.cell.describe(child, protocol)
     }
     fn fire(&mut self, alarm: Alarm, host: &mut dyn Host) -> Result<bool, Stop> {
         record(&mut self.tape, Event::Timer(alarm.slot, alarm.generation), &[], host, |host| {

@@ -206,7 +206,7 @@ fn a_message_that_the_inbox_refuses_is_counted_and_the_connection_goes_on() {
         assert_eq!(busy.ledger.stats().count(Count::Refused), 2);
         let refused: Vec<String> =
             of_kind(&busy.marks.seen, "system.refused").iter().map(|seen| seen.mark.to_string()).collect();
-        assert!(refused[0].contains("UnknownProtocol") && refused[1].contains("Malformed"), "{refused:?}");
+        assert!(refused[0].contains("unknown protocol") && refused[1].contains(Ask::NAME), "{refused:?}");
         busy.goes_on().await;
     });
 }
@@ -407,14 +407,14 @@ fn a_program_outside_the_cluster_is_answered_and_refused_by_another_cluster() {
         assert_eq!(refused.err(), Some(End::Closed));
         let caller = Caller::connect(address, CLUSTER, 1, Limits::default()).await.unwrap();
         let same_id = Caller::connect(address, CLUSTER, 1, Limits::default()).await.unwrap();
-        assert_eq!(same_id.run(|_, _| {}).await, End::Closed, "an id belongs to one connection");
+        assert_eq!(same_id.run(|_, _, _| {}).await, End::Closed, "an id belongs to one connection");
         let outbox = caller.outbox().clone();
         for id in 0..100 {
             let ask = Ask { id, body: vec![7; 10], reply_to: addr(outbox.id()) };
             outbox.send(Ask::PROTOCOL, codec::encode(&ask).unwrap(), None).unwrap();
         }
         let (heard, mut answers) = tokio::sync::mpsc::unbounded_channel();
-        let running = tokio::spawn(caller.run(move |protocol, body| {
+        let running = tokio::spawn(caller.run(move |protocol, body, _| {
             assert_eq!(protocol, Answer::PROTOCOL);
             // The test may have seen enough.
             let _ = heard.send(codec::decode::<Answer>(&body).unwrap().id);

@@ -6,6 +6,7 @@ mod details;
 mod disk;
 mod disk_faults;
 mod heal;
+mod layouts;
 mod probe;
 mod profiles;
 mod real_disks;

@@ -7,6 +7,8 @@
     reason = "a test of the real world uses it, and fails by panicking"
 )]
 
+mod versions;
+
 use client::rig::{Rig, in_system};
 use client::{AskError, Client, Cluster, QUESTIONS_MAX, blocking};
 use component::{Ctx, Request, Service};
@@ -86,6 +88,21 @@ fn an_unanswered_question_is_repeated_under_its_id() {
         let rig = Rig::start(&roles(), &[("echo", 1)], &[("deaf", 2)]);
         let answer = Client::new(&rig.cluster()).ask(Shout(7), retry(50, 10_000)).await;
         assert_eq!(answer, Ok(Echoed { number: 7, by: 0, heard: 3 }));
+    });
+}
+
+#[test]
+fn callers_who_choose_one_id_send_one_request() {
+    in_system(async {
+        let rig = Rig::start(&roles(), &[("echo", 1)], &[("deaf", 1)]);
+        let (client, cluster) = (Client::new(&rig.cluster()), rig.cluster());
+        // The echo answers only the second copy, and neither call sends two.
+        let ask = || client.ask_with_id(42, Shout(7), retry(20_000, 10_000));
+        let second = Ok(Echoed { number: 7, by: 0, heard: 2 });
+        assert_eq!(tokio::join!(ask(), ask()), (second.clone(), second));
+        let restarted =
+            move || blocking::Client::new(&cluster).unwrap().ask_with_id(42, Shout(7), retry(20_000, 10_000));
+        assert_eq!(tokio::task::spawn_blocking(restarted).await.unwrap().unwrap().heard, 3);
     });
 }
 
