@@ -17,7 +17,7 @@ use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 use std::fmt;
-use std::sync::{PoisonError, RwLock};
+use std::sync::RwLock;
 use xxhash_rust::xxh3::xxh3_64;
 
 /// The maximum length of an encoded layout. A type with a longer one has an unknown layout.
@@ -86,11 +86,17 @@ impl Layout {
     fn cached(probe: probe::Run) -> &'static Layout {
         static KNOWN: RwLock<BTreeMap<usize, &'static Layout>> = RwLock::new(BTreeMap::new());
         let key = probe as usize;
-        if let Some(known) = KNOWN.read().unwrap_or_else(PoisonError::into_inner).get(&key) {
+        // Waiting for the lock would be a system call. A hosted program makes it on the simulated Linux, where a thread of
+        // another world cannot wake it. So in the rare case of a conflict, the layout is computed again.
+        if let Some(known) = KNOWN.try_read().ok().and_then(|known| known.get(&key).copied()) {
             return known;
         }
         let traced = Layout::new(trace::shapes(probe));
-        KNOWN.write().unwrap_or_else(PoisonError::into_inner).entry(key).or_insert_with(|| Box::leak(Box::new(traced)))
+        let keep = || &*Box::leak(Box::new(traced));
+        match KNOWN.try_write() {
+            Ok(mut known) => known.entry(key).or_insert_with(keep),
+            Err(_) => keep(),
+        }
     }
 
     fn new(shapes: Vec<Shape>) -> Layout {
