@@ -71,7 +71,7 @@ const LAYERS: &[Layer] = &[
     Layer {
         folder: "sim/tools/runner",
         may_know: &["contract", "explain", "kernel", "oracles", "probe", "scenario", "search", "sources", "textio"],
-        tests_may_know: &["triage"],
+        tests_may_know: &["component", "triage"],
         real: false,
     },
     Layer { folder: "sim/triage", may_know: &["textio"], tests_may_know: &[], real: true },

@@ -1,8 +1,8 @@
 //! Experiments with faults of processes and machines.
 
-use super::run::SECOND;
+use super::run::{SECOND, injected};
 use super::{Experiment, Run, Shown, neighbour, parent, usual};
-use kernel::{FaultKind, FaultSpec, Span};
+use kernel::{FaultKind, FaultSpec, FaultVariant, Span};
 use std::collections::BTreeSet;
 
 pub const ALL: &[Experiment] = &[
@@ -11,6 +11,7 @@ pub const ALL: &[Experiment] = &[
     usual(FaultKind::Pause, pause),
     usual(FaultKind::Zombie, zombie),
     usual(FaultKind::VersionSkew, version_skew),
+    Experiment { kind: FaultKind::VersionSkew, how: "stays", show: lasting_upgrade },
     usual(FaultKind::ProcessLoss, process_loss),
     usual(FaultKind::OtherUsers, other_users),
     usual(FaultKind::ChildCrash, child_crash),
@@ -116,6 +117,16 @@ fn version_skew() -> Shown {
         read.0,
         read.1
     ))
+}
+
+fn lasting_upgrade() -> Shown {
+    let run = Run::of(FaultKind::VersionSkew, 15, |spec| injected(spec).variant = Some(FaultVariant::Stays));
+    let exits: Vec<&str> = run.marks(0, "system.exit").filter_map(|seen| seen.mark.text("reason")).collect();
+    assert_eq!(exits, ["upgrade"]);
+    assert!(run.count.asked > 1, "later occurrences change nothing");
+    let notes = run.numbers(0, "probe.heard", "build").len();
+    assert!(notes > 100, "{notes} notes to the second build");
+    run.shown(format!("one upgrade and no rollback; {notes} notes to the second build"))
 }
 
 /// The periods in which the second build ran on the affected node.

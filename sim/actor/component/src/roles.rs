@@ -6,7 +6,7 @@ use crate::service::Service;
 use contract::Actor;
 use contract::cell::{Blueprint, blueprint};
 use contract::knobs::{Knob, Knobs};
-use contract::plan::{PlanError, Site};
+use contract::plan::{PlanError, Role, Site};
 use std::sync::Arc;
 
 /// One kind of process on a node of a role.
@@ -94,6 +94,24 @@ pub fn build(parts: &[Part], site: &Site<'_>, role: &'static str) -> Result<Arc<
     (part.build)(&Place { site, role, number, each })
 }
 
+/// Builds one process from the role of the same name among `others`.
+///
+/// # Errors
+/// If there is no such role, or it cannot build the process.
+pub fn build_other(others: &[Role], site: &Site<'_>, role: &str) -> Result<Arc<dyn Blueprint>, PlanError> {
+    let lacks = || PlanError(format!("the other build has no role {role:?}: give the role one name in both builds"));
+    let other = others.iter().find(|other| other.name == role).ok_or_else(lacks)?;
+    // The scenario knows only the first build's knobs. A new one keeps its default, as it would in production.
+    let mut knobs = Knobs::defaults(other.knobs);
+    for (name, value) in site.knobs.iter() {
+        if let Some(knob) = other.knobs.iter().find(|knob| knob.name == name) {
+            knobs.set(knob, value.clamp(knob.least, knob.most));
+        }
+    }
+    let built = (other.build)(&Site { knobs: &knobs, ..*site });
+    built.map_err(|PlanError(why)| PlanError(format!("in the other build, {why}")))
+}
+
 /// Rejects a plan with more than `most` nodes of a role.
 ///
 /// # Errors
@@ -117,16 +135,30 @@ pub fn at_most(most: usize, site: &Site<'_>, role: &str) -> Result<(), PlanError
 /// }
 /// ```
 ///
-/// A plain [`Actor`] is written with `=` instead of `=>`. `only 1 node,` after the description limits the role to that.
-/// `ready METRICS,` after that makes a simulated operator wait for the role's [needed](crate::metrics::Metric::needed) metrics.
-/// `fixed_membership true,` after that makes real nodes refuse another number of nodes than at their first start.
+/// A plain [`Actor`] is written with `=` instead of `=>`. These options may follow the description, in this order:
+///
+/// | option | effect |
+/// |---|---|
+/// | `core Core::Majority` | so many nodes are enough for progress |
+/// | `only 1 node` | limits the role to that |
+/// | `ready METRICS` | a simulated operator waits for the role's [needed](crate::metrics::Metric::needed) metrics |
+/// | `fixed_membership true` | real nodes refuse another number of nodes than at their first start |
+/// | `other_build next::roles()` | the fault `version_skew` runs the role of the same name in that list |
+///
+/// A value is a path or a call. Commas are optional around the options and between the roles.
 #[macro_export]
 macro_rules! roles {
-    ($($kind:ident $role:literal: $about:literal $(core $core:expr,)? $(only $most:literal node,)? $(ready $metrics:expr,)?
-        $(fixed_membership $fixed:literal,)? {
-        $($process:literal $([$several:ident = $source:ident($($argument:expr),*)])?
+    // The values are not matched as expressions, because only a comma could follow those.
+    ($($kind:ident $role:literal: $about:literal $(,)?
+        $(core $($core:ident)::+ $(($($core_argument:tt)*))? $(,)?)?
+        $(only $most:literal node $(,)?)?
+        $(ready $($metrics:ident)::+ $(($($metrics_argument:tt)*))? $(,)?)?
+        $(fixed_membership $fixed:literal $(,)?)?
+        $(other_build $($other:ident)::+ $(($($other_argument:tt)*))? $(,)?)?
+    {
+        $($process:literal $([$several:ident = $source:ident($($argument:expr),* $(,)?)])?
             $(=> $service:ty)? $(= $actor:ty)?),+ $(,)?
-    })+) => {
+    } $(,)?)+) => {
         /// The roles of this component.
         pub fn roles() -> Vec<$crate::contract::plan::Role> {
             vec![$({
@@ -142,7 +174,7 @@ macro_rules! roles {
                 #[allow(unused_mut, unused_assignments, reason = "most roles need all their nodes")]
                 let core = {
                     let mut core = $crate::contract::plan::Core::All;
-                    $(core = $core;)?
+                    $(core = $($core)::+ $(($($core_argument)*))?;)?
                     core
                 };
                 $crate::contract::plan::Role {
@@ -156,13 +188,17 @@ macro_rules! roles {
                         $($crate::roles::at_most($most, site, $role)?;)?
                         $crate::roles::build(&parts(), site, $role)
                             $(.map(|built| $crate::operator::with_fixed_membership(built, $fixed)))?
-                            $(.map(|built| $crate::operator::with_readiness(built, $role, $metrics)))?
+                            $(.map(|built| {
+                                $crate::operator::with_readiness(built, $role, $($metrics)::+ $(($($metrics_argument)*))?)
+                            }))?
                     },
-                    other_build: None,
+                    other_build: $crate::roles!(@other $role $(, $($other)::+ $(($($other_argument)*))?)?),
                 }
             }),+]
         }
     };
+    (@other $role:literal) => { None };
+    (@other $role:literal, $others:expr) => { Some(|site| $crate::roles::build_other(&$others, site, $role)) };
     (@system) => { $crate::contract::plan::RoleKind::System };
     (@client) => { $crate::contract::plan::RoleKind::Workload };
 }

@@ -31,6 +31,7 @@ impl World {
             servers.heal(self.now);
         }
         self.make_faults_permanent(&in_core);
+        self.complete_upgrades(core);
         for node in core {
             self.repair(*node);
         }
@@ -52,6 +53,7 @@ impl World {
         self.net.is_quiet()
             && !self.net.is_slow()
             && self.stricken().is_empty()
+            && (core.len() == self.nodes.len() || self.lasting_upgrades().next().is_none())
             && self.node_ids().all(|node| core.contains(&node) || is_whole(&self.nodes[node]))
             && self.processes.iter().all(|it| core.contains(&it.node) || runs(it))
     }

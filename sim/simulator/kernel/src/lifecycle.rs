@@ -125,6 +125,7 @@ impl World {
         let mut wait = self.downtime(process);
         if self.lifecycles[process].stop.is_none() {
             wait = self.back_off(process, wait);
+            self.follow_failure(process);
         }
         self.release(process);
         self.queue.push(local + wait, Event::Boot { process, after: incarnation });

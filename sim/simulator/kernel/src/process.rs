@@ -94,6 +94,8 @@ impl Process {
 /// The rarely used state of a process, kept apart from what every event reads.
 #[derive(Clone, Default)]
 pub(crate) struct Lifecycle {
+    /// Whether it last started in its other build. A program may go on for a while after it is asked to change.
+    pub is_other_build: bool,
     /// The stop that the running incarnation was asked for.
     pub stop: Option<PlannedStop>,
     /// The end of the latest incarnation that has ended.
@@ -181,8 +183,21 @@ pub(crate) struct Node {
     pub off_until: u64,
     /// The fault slot that switched its processes to their other build, if one did.
     pub skewed_by: Option<usize>,
+    pub other_build: OtherBuild,
     /// The active faults that split its processes between users.
     pub users: Vec<Users>,
+}
+
+/// How far the other build of a node has got in a run.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) enum OtherBuild {
+    Untried,
+    /// It has failed, or has been sent something that it did not take.
+    Tried,
+    /// It has taken a message.
+    Listening,
+    /// It has sent one after that.
+    Serving,
 }
 
 /// How the fault in `slot` splits the processes of a node between two users.
@@ -217,6 +232,7 @@ impl Node {
             held: false,
             off_until: 0,
             skewed_by: None,
+            other_build: OtherBuild::Untried,
             users: Vec::new(),
         }
     }

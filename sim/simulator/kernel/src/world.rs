@@ -391,9 +391,12 @@ impl World {
         if self.trace.narrates() {
             self.narrate_message(event, &message);
         }
+        let as_bytes = identity.0 & self.codec_mask == 0 && fits;
+        if as_bytes && self.codec_mask == 0 {
+            self.follow_other_builds(&message);
+        }
         let payload = message.payload;
         self.deliveries += 1;
-        let as_bytes = identity.0 & self.codec_mask == 0 && fits;
         let mut host = ProcessHost::new(self, to, event, identity);
         let result = if as_bytes {
             let bytes = std::mem::take(&mut host.world.scratch);

@@ -300,7 +300,7 @@ catalogue! {
         lasts: Span::millis(1_000, 15_000),
     }
     /// Restarts the target's processes in their other build, if they have one, on the existing
-    /// files, and rolls them back at the end. Messages travel as bytes from then on.
+    /// files, and rolls them back at the end, except in the variant `stays`. Messages travel as bytes from then on.
     /// Fires for each restart, and for each message that one build refuses from the other.
     VersionSkew("version_skew", Family::Process) {
         about: "a node runs another build for a while, then is rolled back",

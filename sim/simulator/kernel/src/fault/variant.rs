@@ -40,6 +40,7 @@ variants! {
     DnsFailure(Partition, "dns_failure"): "a node's name lookups fail, while its links work",
     Sigterm(ProcessCrash, "sigterm"): "a process is asked to stop, and is killed unless it does within 10 s",
     Unreachable(Partition, "unreachable"): "a node is cut off, and connections to it fail with EHOSTUNREACH",
+    Stays(VersionSkew, "stays"): "a node runs another build for good, and the other targets follow when the faults end",
 }
 
 impl FaultKind {

@@ -266,6 +266,7 @@ impl World {
             }
             FaultVariant::DnsFailure => {} // Each lookup asks whether its node is a victim.
             FaultVariant::Sigterm => self.inject_crash(fault, occurrence),
+            FaultVariant::Stays => self.change_builds(occurrence.slot, occurrence.target),
         }
     }
 
@@ -314,7 +315,7 @@ impl World {
     pub(crate) fn meet_faults_at_boot(&mut self, process: ProcessId) {
         self.lifecycles[process].down_until = 0;
         self.renew_pending_crashes(process);
-        self.count_first_skew(process);
+        self.note_build_at_boot(process);
     }
 
     /// The drawn victim if a fault can affect it, and otherwise the next of `all` that it can. This takes no draw.

@@ -25,7 +25,7 @@ use crate::units::{Bounds, rounded};
 use contract::knobs::Knobs;
 use contract::plan::PlanError;
 use contract::time::{Duration, nanos};
-use kernel::{FaultKind, FaultSpec, HostLimits, Settings, Span};
+use kernel::{FaultKind, FaultSpec, FaultVariant, HostLimits, Settings, Span};
 use rand_chacha::ChaCha8Rng;
 use rand_core::{Rng, SeedableRng};
 use std::sync::Arc;
@@ -217,6 +217,11 @@ fn draw_faults(scenario: &Scenario, draws: Draws, tempo: Option<Tempo>, present:
         let mut spec = ask.usual_spec();
         if scenario.swarm.faults && *exists {
             spec = varied(spec, &mut draws.stream(&key));
+            // A rollback would hide a build that cannot do the work.
+            if let Some(fault) = spec.fault_mut().filter(|_| ask.may_stay() && draws.one_in(&format!("{key}/stays"), 2))
+            {
+                fault.variant = Some(FaultVariant::Stays);
+            }
         }
         written(ask, &mut spec);
         if let Some(tempo) = tempo.filter(|_| *exists && tempo::follows_tempo(ask)) {

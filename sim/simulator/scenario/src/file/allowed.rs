@@ -70,13 +70,14 @@ impl Scenario {
             if is_delay || fault.is_disabled() || fault.targets.is_empty() {
                 return true;
             }
-            let kind = (fault.name(), fault.variant());
-            let sources = origin.faults.iter().filter(|it| (it.name(), it.variant()) == kind && !it.is_disabled());
+            let (kind, variant) = (fault.name(), fault.variant());
+            let sources = origin.faults.iter().filter(|it| it.name() == kind && it.allows_variant(variant));
+            let sources = sources.filter(|it| !it.is_disabled());
             let allowed = Vec::from_iter(sources.flat_map(|it| &it.targets).map(|it| &original_names[it.0 as usize]));
             fault.targets.retain(|node| {
                 let name = &names[node.0 as usize];
                 let is_allowed = allowed.contains(&name);
-                changes.extend((!is_allowed).then(|| format!("has no {} for {name}", kind.0)));
+                changes.extend((!is_allowed).then(|| format!("has no {kind} for {name}")));
                 is_allowed
             });
             !fault.targets.is_empty()

@@ -19,7 +19,7 @@ use crate::judge::causes::Causes;
 use crate::judge::choice::{Asked, Choice, DELIVERY};
 use crate::judge::final_checks::FinalChecks;
 use crate::judge::setup_warnings::SetupWarnings;
-use crate::judge::tested::{Exposure, Finding, Goals, Risk, Tested, unread};
+use crate::judge::tested::{Exposure, Finding, Goals, OtherBuilds, Risk, Tested, unread};
 use crate::judge::work::Work;
 use crate::operator;
 use crate::programs::host_files;
@@ -66,6 +66,7 @@ pub struct Judge {
     exposure: Exposure,
     work: Work,
     goals: Goals,
+    other_builds: OtherBuilds,
     pub(crate) final_checks: FinalChecks,
     pub(crate) activity: Activity,
     /// What only the engine can count.
@@ -143,6 +144,7 @@ impl Judge {
             exposure: Exposure::new(scenario),
             work: Work::default(),
             goals: Goals::default(),
+            other_builds: OtherBuilds::default(),
             final_checks: FinalChecks::new(scenario, plan, kinds.iter().all(|kind| kind.name != DELIVERY)),
             activity: Activity::new(plan.processes.len()),
             risk: Risk::default(),
@@ -174,6 +176,7 @@ impl Judge {
     pub(crate) fn note_faults(&mut self, world: &World) {
         self.causes.tell(world, &mut self.alarms);
         self.exposure.follow(world);
+        self.other_builds.follow(world);
         if let Some(setup) = &mut self.setup {
             setup.follow(world);
         }
@@ -318,6 +321,7 @@ impl Judge {
         let (mut tested, mut warnings) = Tested::of(&self.panel, &self.asked, &self.exposure);
         warnings.extend(self.setup.as_ref().and_then(|setup| setup.sameness.warning()));
         tested.goals.clone_from(&self.goals);
+        tested.other_builds.clone_from(&self.other_builds);
         warnings.extend(self.logs.warning().into_iter().chain(self.final_checks.early_failures()));
         warnings.extend(self.watch_warnings.iter().cloned());
         tested.risk.clone_from(&self.risk);

@@ -38,6 +38,7 @@ mod shrink;
 mod stored;
 mod stuck;
 mod sweeps;
+mod upgrades;
 
 /// As in the program: simulated runs allocate a lot.
 #[global_allocator]

@@ -133,7 +133,7 @@ impl Envelope<'_> {
         let allows = |source: &FaultEntry| {
             (source.name(), source.scope, source.awaited()) == (fault.name(), fault.scope, fault.awaited())
                 && has_settings_of(source)
-                && source.variant() == fault.variant()
+                && source.allows_variant(fault.variant())
                 && source.action().map(|it| &it.options) == fault.action().map(|it| &it.options)
                 && !source.is_disabled()
                 && among(&fault.targets, &source.targets)

@@ -153,6 +153,16 @@ impl FaultEntry {
         }
     }
 
+    /// Whether it is an upgrade for which the seed chooses between a rollback and the variant `stays`.
+    pub(crate) fn may_stay(&self) -> bool {
+        self.is(|kind| kind == FaultKind::VersionSkew) && self.variant().is_none() && !self.scripted
+    }
+
+    /// Whether a seed can give it this variant.
+    pub fn allows_variant(&self, variant: Option<FaultVariant>) -> bool {
+        variant == self.variant() || (variant == Some(FaultVariant::Stays) && self.may_stay())
+    }
+
     /// Whether `limit = 0` switches it off.
     pub fn is_disabled(&self) -> bool {
         self.limit == Some(0)

@@ -6,12 +6,14 @@
 mod count;
 mod exposure;
 mod goals;
+mod other_builds;
 mod risk;
 mod sameness;
 pub(crate) mod unread;
 
 pub(crate) use exposure::Exposure;
 pub(crate) use goals::Goals;
+pub(crate) use other_builds::OtherBuilds;
 pub(crate) use risk::{Lateness, Risk, Usage, WATCHING_SEEDS, Watched};
 pub(crate) use sameness::Sameness;
 
@@ -48,6 +50,8 @@ pub struct Tested {
     /// What to say if no oracle tested anything, and none knows why.
     #[serde(skip_serializing_if = "is_default")]
     if_idle: Option<Finding>,
+    #[serde(skip_serializing_if = "is_default")]
+    pub(crate) other_builds: OtherBuilds,
     #[serde(skip_serializing_if = "is_default")]
     pub(crate) goals: Goals,
     /// Only for runs of executables.
@@ -126,6 +130,7 @@ impl Tested {
             self.oracles.entry(oracle.clone()).or_default().add(count);
         }
         self.goals.add(&run.goals);
+        self.other_builds.add(&run.other_builds);
         self.risk.add(&run.risk);
         self.named |= run.named;
         self.restarts = self.restarts.into_iter().chain(run.restarts).reduce(u64::saturating_add);
@@ -194,7 +199,8 @@ impl Tested {
 
     /// The reasons why a sweep is inconclusive, and its warnings.
     pub fn sweep_findings(&self) -> (Vec<String>, Vec<String>) {
-        split([self.omissions(), self.shortfalls(), self.goals.findings(), self.risk.findings(self.restarts)].concat())
+        let (goals, risk) = (self.goals.findings(), self.risk.findings(self.restarts));
+        split([self.omissions(), self.shortfalls(), goals, risk, self.other_builds.findings()].concat())
     }
 
     /// Whether this is a history without faults that holds a single promise, for an oracle that samples its promises.
