@@ -8,6 +8,7 @@ use component::config::Place;
 use contract::cell::Blueprint;
 use contract::plan::{Core, Directory, PlanError, Role, RoleKind, Site};
 use std::fmt::Debug;
+use std::process::ExitCode;
 use std::sync::Arc;
 
 /// The name of the one process on each node.
@@ -98,7 +99,7 @@ pub trait Main<Kind>: Copy + 'static {
     fn run(self, config: Self::Config) -> Result<(), String>;
 }
 
-/// What a hosted function may return: `()`, or a `Result` of that.
+/// What a hosted function may return: `()`, an [`ExitCode`], or a `Result` of either.
 pub trait Outcome {
     #[doc(hidden)]
     fn into_result(self) -> Result<(), String>;
@@ -113,6 +114,22 @@ impl Outcome for () {
 impl<E: Debug> Outcome for Result<(), E> {
     fn into_result(self) -> Result<(), String> {
         self.map_err(|error| format!("{error:?}"))
+    }
+}
+
+impl Outcome for ExitCode {
+    fn into_result(self) -> Result<(), String> {
+        // An `ExitCode` does not tell its number, but can be compared.
+        match (0..=u8::MAX).find(|code| ExitCode::from(*code) == self) {
+            Some(0) => Ok(()),
+            code => std::process::exit(code.map_or(1, i32::from)),
+        }
+    }
+}
+
+impl<E: Debug> Outcome for Result<ExitCode, E> {
+    fn into_result(self) -> Result<(), String> {
+        self.map_err(|error| format!("{error:?}"))?.into_result()
     }
 }
 

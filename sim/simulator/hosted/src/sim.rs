@@ -12,13 +12,15 @@ use runner::test::Test;
 use scenario::file::program;
 use std::collections::BTreeMap;
 use std::ops::Range;
+use toml::{Table, Value};
 
 /// The time between two occurrences of a fault. A test is over much sooner than most scenarios.
 const EVERY: &str = "0s..2s";
 /// A fault also comes after so many messages of the clients, because a test may be over within milliseconds.
 const OPERATIONS: &str = "1..30";
 
-/// Servers, clients and faults. A run passes when every client has returned `Ok`, and nothing has panicked.
+/// Servers, clients and faults. A run passes when every client has returned `Ok`, nothing has panicked, and no oracle
+/// objects. The general oracles check whichever of their facts the nodes report.
 #[must_use = "call `run`"]
 #[derive(Default)]
 pub struct Sim {
@@ -30,9 +32,8 @@ pub struct Sim {
     /// By role.
     paths: BTreeMap<String, String>,
     date: Option<String>,
-    more: String,
-    /// The keys of `[expect]`, apart from the oracles.
-    expect: String,
+    /// The keys from [`Sim::with`].
+    more: Table,
     seeds: Option<Range<u64>>,
 }
 
@@ -154,24 +155,18 @@ impl Sim {
         self
     }
 
-    /// Adds keys and tables of a scenario file, such as `limits`, `[network]`, `[expect]` or a `[[fault]]` with its times.
+    /// Adds keys and tables of a scenario file, such as `limits`, `[program.ROLE]` or a `[[fault]]` with its times.
+    ///
+    /// Each text is a TOML document of its own. Tables are merged with those that the test has already, lists of tables
+    /// and `expect.oracles` are extended, and any other value replaces the earlier one.
+    ///
+    /// # Panics
+    /// If the text is not TOML.
+    #[track_caller]
     pub fn with(mut self, toml: &str) -> Sim {
-        // A file has only one `[expect]`, and the oracles are listed there.
-        let mut is_in_expect = false;
-        for line in toml.lines() {
-            let code = line.split('#').next().unwrap_or_default().trim();
-            let table = code.strip_prefix('[').and_then(|rest| rest.strip_suffix(']'));
-            if let Some(name) = table.filter(|name| !name.contains([',', '"', '\''])) {
-                is_in_expect = name.trim() == "expect";
-                if is_in_expect {
-                    continue;
-                }
-            }
-            match line.trim_start().strip_prefix("expect.") {
-                Some(key) => self.expect += &format!("{key}\n"),
-                None if is_in_expect => self.expect += &format!("{line}\n"),
-                None => self.more += &format!("{line}\n"),
-            }
+        match toml.parse() {
+            Ok(keys) => merge(&mut self.more, keys),
+            Err(error) => panic!("the text for `Sim::with` is not TOML: {error}"),
         }
         self
     }
@@ -199,26 +194,41 @@ impl Sim {
 
     /// The text of the scenario file.
     pub fn scenario(&self) -> String {
-        let groups = self.groups();
-        let of = |kind| groups.iter().filter(move |group| group.role.kind == kind);
-        let nodes: Vec<String> = of(RoleKind::System).map(|it| format!("{:?} = {}", it.role.name, it.count)).collect();
-        let date = self.date.as_ref().map_or(String::new(), |date| format!("date = {date:?}\n"));
-        let mut text = format!("title = \"a test\"\nnodes = {{ {} }}\n{date}{}", nodes.join(", "), self.more);
-        for Group { role, count } in of(RoleKind::Workload) {
-            text += &format!("[[workload]]\nname = {:?}\ncount = {count}\n", role.name);
+        let mut file = self.nodes_and_programs();
+        merge(&mut file, self.more.clone());
+        // These come last, so that a call of `faults` does not change what the seed draws for a `[[fault]]`.
+        let kinds = self.faults.iter().map(|kind| fault(*kind, None));
+        let variants = self.variants.iter().map(|variant| fault(variant.kind(), Some(*variant)));
+        for fault in kinds.chain(variants) {
+            merge(&mut file, entry("fault", vec![fault]));
         }
-        for kind in &self.faults {
-            text += &fault_table(*kind);
-        }
-        for variant in &self.variants {
-            text += &format!("{}variant = {:?}\n", fault_table(variant.kind()), variant.name());
+        file.to_string()
+    }
+
+    fn nodes_and_programs(&self) -> Table {
+        let oracles: Vec<&str> = self.oracles.iter().map(|it| it.name).chain(["convergence"]).collect();
+        let mut file = entry("title", "a test");
+        file.extend(entry("expect", entry("oracles", oracles)));
+        file.extend(self.date.iter().flat_map(|date| entry("date", &**date)));
+        for Group { role, count } in self.groups() {
+            let count = i64::try_from(count).unwrap_or(i64::MAX);
+            let group = match role.kind {
+                RoleKind::System => entry("nodes", entry(role.name, count)),
+                RoleKind::Workload => {
+                    let workload: Table = entry("name", role.name).into_iter().chain(entry("count", count)).collect();
+                    entry("workload", vec![workload])
+                }
+            };
+            merge(&mut file, group);
         }
         for (role, spec) in &self.programs {
-            text += &program::write(role, spec, &BTreeMap::new());
-            text.extend(self.paths.get(role).map(|path| format!("path = {}\n", serde_json::json!(path))));
+            let table = program::write(role, spec, &BTreeMap::new());
+            merge(&mut file, table.parse().expect("a program's table is TOML"));
         }
-        let oracles: Vec<&str> = self.oracles.iter().map(|it| it.name).chain(["convergence"]).collect();
-        text + &format!("[expect]\noracles = {oracles:?}\n{}", self.expect)
+        for (role, path) in &self.paths {
+            merge(&mut file, entry("program", entry(role, entry("path", &**path))));
+        }
+        file
     }
 
     /// Runs the seeds on all cores. The variables of [`Test`] apply.
@@ -232,6 +242,28 @@ impl Sim {
     }
 }
 
-fn fault_table(kind: FaultKind) -> String {
-    format!("[[fault]]\nkind = {:?}\nevery = {EVERY:?}\noperations = {OPERATIONS:?}\n", kind.name())
+fn fault(kind: FaultKind, variant: Option<FaultVariant>) -> Table {
+    let keys = [("kind", kind.name()), ("every", EVERY), ("operations", OPERATIONS)];
+    let variant = variant.map(|variant| ("variant", variant.name()));
+    keys.into_iter().chain(variant).flat_map(|(key, value)| entry(key, value)).collect()
+}
+
+/// A table with one key.
+fn entry(key: &str, value: impl Into<Value>) -> Table {
+    Table::from_iter([(key.to_owned(), value.into())])
+}
+
+/// Follows the rules of [`Sim::with`].
+fn merge(table: &mut Table, more: Table) {
+    for (key, value) in more {
+        match (table.get_mut(&key), value) {
+            (Some(Value::Table(known)), Value::Table(more)) => merge(known, more),
+            (Some(Value::Array(known)), Value::Array(mut more)) if key == "oracles" => {
+                more.retain(|oracle| !known.contains(oracle));
+                known.extend(more);
+            }
+            (Some(Value::Array(known)), Value::Array(more)) if known.iter().any(Value::is_table) => known.extend(more),
+            (_, value) => _ = table.insert(key, value),
+        }
+    }
 }

@@ -14,6 +14,7 @@ mod examples;
 mod judge;
 pub mod outputs;
 mod real;
+mod rehearsal;
 mod show;
 pub mod test;
 

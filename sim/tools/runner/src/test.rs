@@ -9,7 +9,8 @@
 //! ```
 //!
 //! A failure is shrunk and explained. The test panics with the broken invariant, the places in the code to look at first,
-//! and a command that repeats the smallest failing run.
+//! and a command that repeats the smallest failing run. It keeps the failure in the target folder, and tries it first until
+//! it is fixed. An inconclusive sweep fails the test too, and warnings are shown even if it passes.
 //!
 //! | variable | effect |
 //! |---|---|
@@ -20,6 +21,7 @@
 
 #![allow(clippy::disallowed_types, clippy::disallowed_methods, reason = "tests read their variables and write reports")]
 
+use crate::rehearsal::{self, Refusal};
 use contract::time::Duration;
 use explain::Tracee;
 use explain::locate::tracee;
@@ -30,6 +32,7 @@ use scenario::units::counted;
 use scenario::{Exit, Registry, Scenario, Verdict, program, units};
 use search::sweep::findings::{self, Finding};
 use search::sweep::inquiry::Inquiry;
+use search::sweep::journal::{FAILURES, Journal};
 use search::sweep::tally::Tally;
 use search::sweep::{self, Options, Watcher};
 use search::{Detail, Digest, RunLimit, shrink};
@@ -41,6 +44,10 @@ use std::sync::Once;
 
 /// The variable that names another scenario file.
 const SCENARIO: &str = "STORMPROOF_SCENARIO";
+/// The variable that names a single seed.
+const SEED: &str = "STORMPROOF_SEED";
+/// Stands for the path of a scenario that is given as text.
+const NO_FILE: &str = "scenario.toml";
 
 /// A scenario to sweep as a test.
 pub struct Test<'r> {
@@ -60,7 +67,7 @@ impl<'r> Test<'r> {
 
     /// Tests a scenario given as text, in the format of scenario files.
     pub fn text(registry: &'r Registry, text: &str) -> Test<'r> {
-        Test::new(registry, Scenario::parse("scenario.toml", text, registry).map_err(LoadError::from))
+        Test::new(registry, Scenario::parse(NO_FILE, text, registry).map_err(LoadError::from))
     }
 
     fn new(registry: &'r Registry, scenario: Result<Scenario, LoadError>) -> Test<'r> {
@@ -106,7 +113,7 @@ impl<'r> Test<'r> {
             Err(_) => (scenario, None),
         };
         let scenario = scenario?;
-        let one = variable("STORMPROOF_SEED", |text| {
+        let one = variable(SEED, |text| {
             text.parse().map_err(|_| format!("`{text}` is not a seed: write a number, such as 17"))
         })?;
         let one = one.or(std::env::var_os(SCENARIO).and(scenario.seed));
@@ -118,50 +125,79 @@ impl<'r> Test<'r> {
         program::is_called("cargo run --");
         warn_if_unoptimised();
         for warning in scenario.load_warnings() {
-            let _ = writeln!(std::io::stderr(), "warning: {warning}");
+            show(&format!("warning: {warning}"));
         }
         let options = Options {
             seeds: one.map(|seed| seed..seed + 1).or(variable("STORMPROOF_SEEDS", units::seeds)?).or(seeds),
             time: variable("STORMPROOF_TIME", units::duration)?.or(time).filter(|_| one.is_none()),
             ..Options::default()
         };
-        let scenarios = [scenario];
-        let tallies =
-            sweep::sweep(&scenarios, registry, &options, None, &mut Silent).map_err(|error| error.to_string())?;
-        let (exit, why) = tallies[0].outcome();
-        println!("{}", tallies[0].summary());
-        for line in Digest::of(&tallies[0]).tested().lines() {
-            println!("{line}");
-        }
-        for notice in Digest::of(&tallies[0]).notices(Detail::Brief) {
-            println!("{notice}");
-        }
-        // In one run, not every fault that was asked for needs to occur.
-        if exit == Exit::Passed || (exit == Exit::Vacuous && one.is_some()) {
-            return Ok(());
-        }
-        let options = shrink::Options::new(Some(shrink_time), options.threads());
-        let failure = match findings::first_failures(&scenarios, &tallies, &[]).first() {
-            // A shrunk scenario is explained already, in the folder from which it probably comes.
-            Some(first) if std::env::var_os(SCENARIO).is_some() => first.verdict.facts.clone(),
-            Some(first) => explain(first, registry, &options)?,
-            None => Vec::new(),
-        };
-        Err([kinds(&tallies[0]), why, failure].concat().join("\n").into())
+        let shrinking = shrink::Options::new(Some(shrink_time), options.threads());
+        sweep(scenario, registry, &options, &shrinking)
     }
 }
 
-/// Shrinks the failure and writes its folder; returns what to print.
+/// Does what the command `sweep` does, with the test's folder for `--out`.
+fn sweep(
+    scenario: Scenario,
+    registry: &Registry,
+    options: &Options,
+    shrinking: &shrink::Options,
+) -> Result<(), Box<dyn Error>> {
+    if rehearsal::is_needed(&scenario) {
+        let notice = rehearsal::rehearse(&scenario, registry, options.run_limit);
+        if let Some(notice) = notice.map_err(|(Refusal::Machine(why) | Refusal::Scenario(why))| why)? {
+            show(&notice);
+        }
+    }
+    let folder = folder(&test_name(), &scenario);
+    let (is_replaced, is_one_seed) = (is_set(SCENARIO), is_set(SEED));
+    // Whoever names a run wants to see that one, and no stored failure.
+    let mut journal = (!is_replaced && !is_one_seed).then(|| Journal::of_failures(&folder));
+    let scenarios = [scenario];
+    let swept = sweep::sweep(&scenarios, registry, options, journal.as_mut(), &mut Quiet);
+    let tallies = swept.map_err(|error| error.to_string())?;
+    let ((exit, why), digest) = (tallies[0].outcome(), Digest::of(&tallies[0]));
+    println!("{}", tallies[0].summary());
+    for line in digest.tested().lines() {
+        println!("{line}");
+    }
+    for notice in digest.notices(Detail::Brief) {
+        show(&notice);
+    }
+    let findings = findings::first_failures(&scenarios, &tallies, journal.as_ref().map_or(&[], Journal::stored));
+    if let Some(journal) = &journal {
+        journal.remove_fixed(&findings)?;
+    }
+    if exit == Exit::Passed {
+        return Ok(());
+    }
+    // A single seed cannot be expected to exercise all that the scenario asks for.
+    if exit == Exit::Vacuous && is_one_seed && digest.tested().setup_gaps().is_empty() {
+        show(&format!("this seed alone is inconclusive: {}", why.join("; ")));
+        return Ok(());
+    }
+    let failure = match findings.first() {
+        // A shrunk scenario is explained already, in the folder from which it probably comes.
+        Some(first) if is_replaced => first.verdict.facts.clone(),
+        Some(first) => explain(first, registry, shrinking, &folder.join(FAILURES))?,
+        None => Vec::new(),
+    };
+    let headline = Vec::from_iter((exit == Exit::Vacuous).then(|| "the sweep is inconclusive".to_owned()));
+    Err([headline, kinds(&tallies[0]), why, failure].concat().join("\n").into())
+}
+
+/// Shrinks the failure and writes its folder below `folder`; returns what to print.
 fn explain(
     failure: &Finding<'_>,
     registry: &Registry,
     options: &shrink::Options,
+    folder: &Path,
 ) -> Result<Vec<String>, Box<dyn Error>> {
     let name = test_name();
-    let folder = folder(&name);
     let kept = folder.join(failure.name());
     let limit = RunLimit::new(Duration::ZERO);
-    let mut inquiry = Inquiry::new(failure, registry, &limit, Some(&folder), false);
+    let mut inquiry = Inquiry::new(failure, registry, &limit, Some(folder), false);
     let tracee = |file: String| Tracee::of_test(&name, (SCENARIO, Some(file).filter(|it| !Token::is_one(it))?));
     inquiry.tell(true, &tracee)?;
     inquiry.refine(options, &tracee)?;
@@ -171,7 +207,7 @@ fn explain(
     }
     let again = match inquiry.minimal() {
         Ok(_) => format!("{SCENARIO}={}", quoted_for_shell(&kept.join(findings::MINIMAL).display().to_string())),
-        Err(_) => format!("STORMPROOF_SEED={}", failure.verdict.seed),
+        Err(_) => format!("{SEED}={}", failure.verdict.seed),
     };
     let package = std::env::var("CARGO_PKG_NAME").map_or(String::new(), |package| format!(" -p {package}"));
     lines.push(format!("once more: {again} cargo test{package} {name} -- --exact"));
@@ -187,7 +223,7 @@ fn kinds(tally: &Tally) -> Vec<String> {
 }
 
 /// Where a test's reports go: beside what Cargo builds, and apart from those of tests that run at the same time.
-fn folder(test: &str) -> PathBuf {
+fn folder(test: &str, scenario: &Scenario) -> PathBuf {
     let program = std::env::current_exe().unwrap_or_default();
     // Cargo puts a test's program in TARGET/PROFILE/build/PACKAGE/HASH/out.
     let build = program.ancestors().nth(4).filter(|folder| folder.ends_with("build"));
@@ -195,7 +231,9 @@ fn folder(test: &str) -> PathBuf {
     // Cargo appends a hash to the name.
     let name = program.file_stem().unwrap_or_default().to_string_lossy();
     let name = name.rsplit_once('-').map_or(&*name, |(name, _)| name);
-    target.join("stormproof").join(name).join(test.replace("::", "."))
+    let folder = target.join("stormproof").join(name).join(test.replace("::", "."));
+    // A shrunk file holds a copy of a scenario without a file, so it says nothing about the test once that has changed.
+    if scenario.path == NO_FILE { folder.join(format!("{:08x}", scenario.hash as u32)) } else { folder }
 }
 
 /// The name of the running test, as its filter.
@@ -213,6 +251,15 @@ fn variable<T>(name: &str, parse: impl Fn(&str) -> Result<T, String>) -> Result<
     value.map(|value| parse(&value).map_err(|why| format!("{name}: {why}"))).transpose()
 }
 
+fn is_set(variable: &str) -> bool {
+    std::env::var_os(variable).is_some_and(|value| !value.is_empty())
+}
+
+/// Prints a notice past the test harness, which hides the output of `eprintln` when the test passes.
+fn show(notice: &str) {
+    let _ = writeln!(std::io::stderr(), "{}: {notice}", test_name());
+}
+
 /// Says once how to make an unoptimised simulator fast.
 fn warn_if_unoptimised() {
     static SAID: Once = Once::new();
@@ -228,12 +275,15 @@ fn warn_if_unoptimised() {
     }
 }
 
-/// The test prints only the end.
-struct Silent;
+/// The test prints only what became of its stored failures, and the end.
+struct Quiet;
 
-impl Watcher for Silent {
+impl Watcher for Quiet {
     fn finished(&mut self, _: usize, _: &Scenario, _: &Verdict) -> std::io::Result<()> {
         Ok(())
     }
     fn tick(&mut self, _: u64, _: Option<u64>, _: u64) {}
+    fn note(&mut self, message: &str) {
+        println!("{message}");
+    }
 }

@@ -82,5 +82,5 @@ pub fn compare(test: &str, program: Program, function: impl Fn() + Copy + 'stati
     // Seeds vary only the Linux that the back ends share, so one is enough for the slower back end.
     let args = ["--exact", test.split_once("::").unwrap().1, "--nocapture", "--test-threads=1"];
     let executable = crate::executables::linux::client(&std::env::current_exe().unwrap(), &args);
-    check("an executable", &executable.with(&format!("env.{AS_EXECUTABLE} = '1'")), test.len() as u64);
+    check("an executable", &executable.with(&format!("program.test.env.{AS_EXECUTABLE} = '1'")), test.len() as u64);
 }

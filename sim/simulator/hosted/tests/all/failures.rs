@@ -39,10 +39,9 @@ fn a_panic_in_a_library_has_no_path_of_this_machine() {
 #[test]
 fn an_expected_panic_unwinds() {
     let program = || say(std::thread::spawn(|| panic!("planned")).join().is_err());
-    let sim = alone(program);
+    let sim = alone(program).with("expect.panic = 'planned'");
     let registry = sim.registry();
-    let text = sim.scenario() + "panic = \"planned\"\n";
-    let scenario = scenario::Scenario::parse("test.toml", &text, &registry).unwrap();
+    let scenario = scenario::Scenario::parse("test.toml", &sim.scenario(), &registry).unwrap();
     let finished = scenario.run(&registry, 0, scenario::run::Keep::LITTLE).unwrap();
     assert_eq!(finished.judge.coverage().get("test.said"), Some(&1), "{:?}", finished.verdict.facts);
 }

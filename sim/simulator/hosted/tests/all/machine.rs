@@ -54,7 +54,7 @@ fn a_planned_stop_waits_for_the_process_until_its_grace_is_over() {
         ("[[operator]]\naction = 'stop'\ngrace = '1s'", "7 Boot", "crash"),
         ("[[fault]]\nkind = 'process_crash'\nvariant = 'sigterm'", "3 Timer, 8 Boot", "stop"),
     ] {
-        let sim = scripted!(slow_to_stop).with(table).with("at = '1s'\nlasts = '5s'");
+        let sim = scripted!(slow_to_stop).with(&format!("{table}\nat = '1s'\nlasts = '5s'"));
         assert_eq!(said(&sim, 0).join(", "), format!("0 Boot, 1 Notice(Terminate), {rest}"));
         let run = ended(&sim, 0);
         assert_eq!(Vec::from_iter(run.history.iter().filter_map(|seen| seen.mark.text("reason"))), [reason]);
@@ -160,7 +160,7 @@ fn the_keys_have_their_defaults_and_are_written_back() {
         let disk = again.conditions().disk;
         assert_eq!([disk.syncs_new_names, disk.has_atomic_sectors], [keys.starts_with("disk"); 2]);
         assert_eq!(again.faults, scenario.faults);
-        assert_eq!(again.faults[2].targets.len(), 2, "clients look names up too");
+        assert_eq!(again.faults[1].targets.len(), 2, "clients look names up too");
     }
 }
 

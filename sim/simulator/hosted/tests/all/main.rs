@@ -33,6 +33,7 @@ mod rough_edges;
 mod scripted;
 mod servers;
 mod signals;
+mod sim;
 mod sockets;
 mod steps;
 mod store;

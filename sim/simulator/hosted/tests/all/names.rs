@@ -48,7 +48,8 @@ fn both_back_ends_get_all_replicas_in_changing_order() {
     let expected = ["6 3", "2 1", "36 3", "Name or service not known", "Temporary failure in name resolution"];
     let function = Sim::new().nodes(1, hosted::client("test", "looks names up", || say(observations())));
     let args = ["--exact", "names::both_back_ends_get_all_replicas_in_changing_order", "--test-threads=1"];
-    let executable = client(&std::env::current_exe().unwrap(), &args).with(&format!("env.{AS_EXECUTABLE} = '1'"));
+    let executable =
+        client(&std::env::current_exe().unwrap(), &args).with(&format!("program.test.env.{AS_EXECUTABLE} = '1'"));
     for sim in [function, executable] {
         assert_eq!(said(&in_cluster(sim, "test"), 0), [format!("{expected:?}")]);
     }

@@ -93,7 +93,7 @@ fn first_failure<const MISTAKE: u8>(faults: &[FaultKind]) -> Option<String> {
 
 fn first_signature<S: Store>(faults: &[FaultKind], more_knobs: &str, seeds: u64) -> Option<String> {
     let knobs = "limits = { liveness = \"10s\" }\n[knobs.store]\nvalue_bytes = 200\nsteps = 20\npause = \"100ms\"";
-    let sim = Sim::new().store::<S>().faults(faults.iter().copied()).with(knobs).with(more_knobs);
+    let sim = Sim::new().store::<S>().faults(faults.iter().copied()).with(&format!("{knobs}\n{more_knobs}"));
     let registry = sim.registry();
     let scenario = Scenario::parse("test.toml", &sim.scenario(), &registry).unwrap_or_else(|error| panic!("{error}"));
     (0..seeds).find_map(|seed| scenario.run(&registry, seed, run::Keep::LITTLE).unwrap().verdict.signature)

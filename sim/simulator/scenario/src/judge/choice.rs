@@ -46,10 +46,10 @@ impl Choice {
         let is_on_panel = |kind: &OracleKind| kind.name != alarms.name || kind.about != alarms.about;
         asked.has_model = asked.has_names && has_programs && kinds.iter().any(is_model);
         let mut added = Vec::from_iter(has_programs.then(assertions));
-        if asked.has_names && scenario.has_executables() {
+        if asked.has_names && has_programs {
             added.extend(general_defaults(registry).filter(|kind| !is_replaced(kind, names, asked.has_model)));
         }
-        if scenario.lists_received() && !names.contains(&AT_LEAST_ONCE) {
+        if has_programs && !names.contains(&AT_LEAST_ONCE) {
             added.retain(|kind| kind.name != DELIVERY);
             added.extend(registry.known_oracles().find(|kind| kind.name == DELIVERY));
         }

@@ -333,10 +333,10 @@ impl Judge {
             tested.note_if_idle(finding(is_gap, ONLY_CONVERGENCE.to_owned()));
         }
         let ignored = self.kinds.iter().filter(|kind| kind.readers.is_empty());
-        for complaint in ignored.filter_map(|kind| unread::kind(&kind.name, has_executables)) {
-            tested.note_unread(finding(has_executables, complaint));
+        for complaint in ignored.filter_map(|kind| unread::kind(&kind.name, self.has_programs)) {
+            tested.note_unread(finding(self.has_programs, complaint));
         }
-        let actions = self.work.actions().filter(|_| has_executables);
+        let actions = self.work.actions().filter(|_| self.has_programs);
         for complaint in actions.filter_map(|action| unread::action(action, &self.panel.names())) {
             // Another oracle may check the same operations by other facts.
             tested.note_unread(finding(tested.is_idle(), complaint));

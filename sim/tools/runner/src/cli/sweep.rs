@@ -5,12 +5,13 @@ mod summary;
 use super::progress::Progress;
 use super::{Error, Outcome, Session, check_folder, listen_for_interrupt, record, trial, write_file};
 use crate::console::Console;
+use crate::rehearsal::{self, Refusal};
 use clap::Args;
 use contract::time::Duration;
 use explain::Tracee;
 use scenario::exit::Exit;
 use scenario::units::counted;
-use scenario::{Rehearsal, Scenario, program};
+use scenario::{Scenario, program};
 use search::sweep::findings::{self, FINDINGS_MAX, Finding};
 use search::sweep::inquiry::Inquiry;
 use search::sweep::journal::Journal;
@@ -72,7 +73,7 @@ pub struct SweepArgs {
 /// Runs the sweep and reports.
 pub fn sweep(session: &mut Session<'_, '_>, args: &SweepArgs) -> Outcome {
     let mut scenarios = prepare(session, args)?;
-    for scenario in scenarios.iter().filter(|it| it.has_shell_commands() && it.saved_seed().is_none()) {
+    for scenario in scenarios.iter().filter(|it| rehearsal::is_needed(it)) {
         rehearse(session, scenario, args.options.run_limit)?;
     }
     let interrupt = listen_for_interrupt()?;
@@ -89,7 +90,8 @@ pub fn sweep(session: &mut Session<'_, '_>, args: &SweepArgs) -> Outcome {
     let mut journal = args.out.as_ref().map(open).transpose().map_err(Error::usage)?;
     say_next_seeds(session, &scenarios, &options);
     if let Some(url) = &options.queue {
-        let header = journal.as_ref().map_or_else(|| journal::header(&scenarios, &options), |it| it.header().clone());
+        let header = journal.as_ref().and_then(Journal::header).cloned();
+        let header = header.unwrap_or_else(|| journal::header(&scenarios, &options));
         options.posting = Some(Posting { queue: session.queue(url)?, header });
     }
     let mut progress = Progress::new(session.console);
@@ -172,25 +174,13 @@ fn prepare(session: &mut Session<'_, '_>, args: &SweepArgs) -> Result<Vec<Scenar
 /// Refuses to sweep an application that does not work even without faults.
 fn rehearse(session: &mut Session<'_, '_>, scenario: &Scenario, run_limit: Duration) -> Result<(), Error> {
     let bar = super::bar::Bar::waiting(session.console, "trying it without faults");
-    let rehearsal = RunLimit::new(run_limit)
-        .watch(scenario, 2, "a run without faults", |alarm| scenario.rehearse(session.registry, alarm));
+    let rehearsal = rehearsal::rehearse(scenario, session.registry, run_limit);
     drop(bar);
-    match rehearsal.map_err(Error::usage)? {
-        Rehearsal::Passed => {}
-        Rehearsal::Failed(lines) => {
-            session.console.note(format!("{} fails even without faults: {}", scenario.path, lines.join("\n  ")));
-        }
-        Rehearsal::Impossible(lines) => {
-            let why = lines.join("\n  ");
-            return Err(Error::infrastructure(format!("this machine cannot run {}\n  {why}", scenario.path)));
-        }
-        Rehearsal::Broken(lines) => {
-            return Err(Error::usage(format!(
-                "{} does not work even without faults\n  {}",
-                scenario.path,
-                lines.join("\n  ")
-            )));
-        }
+    match rehearsal {
+        Ok(None) => {}
+        Ok(Some(notice)) => session.console.note(notice),
+        Err(Refusal::Machine(why)) => return Err(Error::infrastructure(why)),
+        Err(Refusal::Scenario(why)) => return Err(Error::usage(why)),
     }
     Ok(())
 }

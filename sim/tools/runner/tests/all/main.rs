@@ -5,6 +5,7 @@
 
 mod amounts;
 mod browser;
+mod cargo_test;
 mod changed;
 mod commands;
 mod compare;

@@ -103,7 +103,7 @@ impl Past {
 /// The folder of a sweep, while that runs.
 pub struct Journal {
     pub(super) folder: PathBuf,
-    header: Value,
+    header: Option<Value>,
     is_resumed: bool,
     pub(super) past: Option<Past>,
     results: Option<BufWriter<File>>,
@@ -145,13 +145,19 @@ impl Journal {
             }
             _ => None,
         };
-        let (folder, is_resumed) = (folder.to_owned(), resumed.is_some());
+        let (folder, header, is_resumed) = (folder.to_owned(), Some(header), resumed.is_some());
         Ok(Journal { folder, header, is_resumed, past, results: None, seen: BTreeSet::new(), stored: Vec::new() })
     }
 
-    /// The options that decide the sweep's runs.
-    pub fn header(&self) -> &Value {
-        &self.header
+    /// Like [`Journal::open`], for a folder that keeps only failures.
+    pub fn of_failures(folder: &Path) -> Journal {
+        let (folder, seen, stored) = (folder.to_owned(), BTreeSet::new(), Vec::new());
+        Journal { folder, header: None, is_resumed: false, past: None, results: None, seen, stored }
+    }
+
+    /// The options that decide the sweep's runs, unless it keeps only failures.
+    pub fn header(&self) -> Option<&Value> {
+        self.header.as_ref()
     }
 
     /// Whether the sweep continues the one in its folder.
@@ -166,6 +172,7 @@ impl Journal {
 
     /// Makes room for new results. Call it after all old ones are read.
     pub(super) fn start(&mut self) -> io::Result<()> {
+        let Some(header) = &self.header else { return Ok(()) };
         let (folder, previous) = (&self.folder, self.folder.join(PREVIOUS));
         fs::create_dir_all(&previous)?;
         // If this process is killed, no summary may outlive its results, and no old results may get the new header.
@@ -175,7 +182,7 @@ impl Journal {
                 fs::copy(folder.join(HEADER), previous.join(HEADER))?;
                 fs::rename(folder.join(RESULTS), previous.join(RESULTS))?;
             }
-            output::replace(&folder.join(HEADER), format!("{:#}\n", self.header).as_bytes())?;
+            output::replace(&folder.join(HEADER), format!("{header:#}\n").as_bytes())?;
         }
         super::folder::remove_if_empty(&previous)?;
         self.results = Some(BufWriter::new(OpenOptions::new().append(true).create(true).open(folder.join(RESULTS))?));

@@ -114,7 +114,8 @@ fn position(recipes: &[Recipe<'_>], file: &Scenario) -> Option<usize> {
 }
 
 fn is_same_file(one: &str, other: &str) -> bool {
-    output::overwrites(Path::new(one), Path::new(other))
+    // A scenario that a test gives as text has a name, but no file.
+    one == other || output::overwrites(Path::new(one), Path::new(other))
 }
 
 /// The state of the failure, unless that stays unknown, and a sentence about it. `runs` is not empty.

@@ -22,7 +22,7 @@ impl Fixture {
     fn new(memory: &str) -> Fixture {
         let folder = tempfile::tempdir().unwrap();
         fs::write(folder.path().join("version"), "a").unwrap();
-        let sim = client(&PROGRAM, &[memory]).with(&format!("mounts.'/data' = {}", json!(folder.path())));
+        let sim = client(&PROGRAM, &[memory]).with(&format!("program.test.mounts.'/data' = {}", json!(folder.path())));
         let registry = sim.registry();
         let mut scenario = Scenario::parse("test.toml", &sim.scenario(), &registry).unwrap_or_else(|it| panic!("{it}"));
         scenario.limits.requests = 3;

@@ -16,7 +16,7 @@ static PROGRAM: LazyLock<PathBuf> = LazyLock::new(|| super::build("gaps", &[]));
 
 /// A shell starts the program, so that the caller is not the node's first executable.
 fn in_shell(script: &str) -> Sim {
-    client("/bin/sh".as_ref(), &["-c", script]).with(&format!("mounts.'/gaps' = {}", json!(*PROGRAM)))
+    client("/bin/sh".as_ref(), &["-c", script]).with(&format!("program.test.mounts.'/gaps' = {}", json!(*PROGRAM)))
 }
 
 fn project(text: &str) -> Project {
@@ -63,7 +63,7 @@ fn verdicts_sweeps_and_stories_list_each_gap_with_its_program() {
 
 #[test]
 fn a_strict_role_is_refused_with_the_name_of_the_caller() {
-    let message = failure(&in_shell("/gaps unknown").with("strict = true"));
+    let message = failure(&in_shell("/gaps unknown").with("program.test.strict = true"));
     assert!(message.contains("`msgget` is not simulated: remove `strict`") && message.contains("/gaps"), "{message}");
 }
 

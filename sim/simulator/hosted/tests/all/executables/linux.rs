@@ -63,7 +63,7 @@ fn no_real_file_changes_and_only_mounted_ones_show() {
     let folder = tempfile::tempdir().unwrap();
     let file = folder.path().join("file");
     fs::write(&file, "old").unwrap();
-    let mount = format!("mounts.'/data' = {}", json!(folder.path()));
+    let mount = format!("program.test.mounts.'/data' = {}", json!(folder.path()));
     said(&client(&DYNAMIC, &["overwrite", file.to_str().unwrap()]).with(&mount), 0);
     assert_eq!(fs::read(&file).unwrap(), b"old");
     assert_eq!(fs::read_dir(&folder).unwrap().count(), 1);

@@ -144,6 +144,21 @@ fn an_upgrade_stops_a_node_with_sigterm_and_starts_the_other_executable_on_its_d
 }
 
 #[test]
+fn an_upgrade_that_stays_reaches_all_its_targets_and_is_never_rolled_back() {
+    let script = r#"echo "{\"kind\": \"test.said\", \"what\": \"${0##*/}\"}" >/dev/facts; exec sleep 99"#;
+    let text = format!(
+        "program.shell = {{ other_path = '/bin/bash', args = ['-c', {}] }}
+        fault = [{{ kind = 'version_skew', variant = 'stays', at = '1s', lasts = '1s' }}]
+        limits.safety = '4s'
+        swarm = {{ safety = false }}",
+        json!(script)
+    );
+    let sim = Sim::new().executable("shell", 2, "/bin/sh").with(&text);
+    let said = said(&sim.clients("user", 1, || std::thread::sleep(std::time::Duration::from_secs(30))), 0);
+    assert_eq!(said, ["sh", "sh", "bash", "bash"]);
+}
+
+#[test]
 fn only_a_shrunk_scenario_finds_its_executable_in_a_folder_above() {
     let project = Project::new("sync", &[]);
     let text = fs::read_to_string(project.0.path().join("test.toml")).unwrap();
@@ -222,7 +237,7 @@ fn a_stored_file_with_a_fallback_runs_that_only_without_its_script() {
 fn a_sweep_warns_of_a_server_that_cannot_start_and_of_facts_that_nothing_checks() {
     for (text, warning) in [
         ("echo no config; exit 3", "server-0 failed before any fault, with exit code 3; its last output: no config"),
-        (r#"echo '{"kind": "delivery.acked"}' >/dev/facts"#, "add \"delivery\""),
+        (r#"echo '{"kind": "history.invoke", "id": 1, "action": "sum", "input": 1}' >/dev/facts"#, "add \"counter\""),
         (r#"echo '{"kind": "history.invoke", "id": 1, "action": "get", "input": 1}' >/dev/facts"#, "call it \"read\""),
     ] {
         let said = script(&format!("{text}; sleep 999")).expect(Exit::Vacuous, "sweep @/test.toml --seeds 0..2");

@@ -34,15 +34,15 @@ const NAMES: &[(&str, &[&str], &[&str])] = &[
     ("sum", &["read", "get"], &["counter"]),
 ];
 
-/// The complaint about a kind that no oracle of the run reads. Components in Rust report for many oracles, of which a
+/// The complaint about a kind that no oracle of the run reads. Actors report for many oracles, of which a
 /// scenario chooses some. So of theirs only acknowledgements are named.
-pub(crate) fn kind(kind: &str, is_from_executable: bool) -> Option<String> {
+pub(crate) fn kind(kind: &str, is_from_program: bool) -> Option<String> {
     let (_, oracle) = KINDS.iter().find(|(known, _)| *known == kind)?;
-    (is_from_executable || matches!(*oracle, "durability" | "delivery"))
+    (is_from_program || matches!(*oracle, "durability" | "delivery"))
         .then(|| format!("`{kind}` is not checked: add \"{oracle}\" to `expect.oracles`"))
 }
 
-/// The complaint about an executable's action, unless one of the `running` oracles checks it.
+/// The complaint about a program's action, unless one of the `running` oracles checks it.
 pub(crate) fn action(action: &str, running: &[&str]) -> Option<String> {
     let (_, oracles) = ACTIONS.iter().find(|(actions, _)| actions.contains(&action))?;
     let is_checked = oracles.iter().any(|oracle| running.contains(oracle));
