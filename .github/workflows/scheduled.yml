@@ -42,7 +42,7 @@ jobs:
       - if: matrix.target == 'programs'
         uses: actions/setup-node@v6
         with: { node-version: 26 }
-      - if: matrix.target == 'programs'
+      - if: matrix.target == 'programs' || matrix.target == 'hosted'
         run: apt-get update && apt-get install -y --no-install-recommends postgresql-15 ruby-sidekiq puma
       # Each night sweeps new seeds. Those of hosted programs stay the same, because the checks expect known bugs in them.
       - name: make ${{ matrix.target }}

@@ -8,7 +8,7 @@ cd "$(dirname "$0")"
 unset CARGO_TARGET_DIR
 seeds=${1:-0..1000}
 steps=("${@:2}")
-((${#steps[@]})) || steps=(build axum tonic actix web bugs guide older ours)
+((${#steps[@]})) || steps=(build axum tonic actix web bugs guide older ours postgres)
 out=../../target/hosted/check
 said=$(mktemp)
 trap 'rm -f "$said"' EXIT
@@ -46,7 +46,7 @@ build() {
     local copy=../../target/hosted-older
     rm -rf "$copy"
     mkdir -p "$copy"
-    cp -pR .cargo Cargo.toml Cargo.lock ours src "$copy"
+    cp -pR .cargo Cargo.toml Cargo.lock orders ours src "$copy"
     (
         cd "$copy"
         # Later versions of these need a later tokio.
@@ -112,7 +112,7 @@ finds() {
 # The guide's projects are linked to the libraries of this workspace; see guide-cargo.sh.
 follow_guide() {
     local libraries
-    libraries=$(cargo build --locked --message-format json | grep -oE '[^"]*/lib(axum|serde|stormproof|tokio|tracing)-[0-9a-f]+\.rlib')
+    libraries=$(cargo build --locked --message-format json | grep -oE '[^"]*/lib(axum|client|reqwest|serde|stormproof|stormproof_node|tokio|tracing)-[0-9a-f]+\.rlib')
     GUIDE_LIBRARIES=$libraries cargo test --locked --quiet --test starter guide::
 }
 
@@ -123,6 +123,7 @@ for step in "${steps[@]}"; do
         axum | tonic | actix | web) repeats locked "$step" "$seeds" ;;
         bugs) for scenario in again unsynced cancelled; do finds locked $scenario; done ;;
         guide) follow_guide ;;
+        postgres) cargo test --locked --quiet -p programs -p orders --test postgres ;;
         older) for scenario in axum tonic actix; do repeats older $scenario 0..100; done ;;
         ours)
             cargo build --locked -p ours
@@ -130,6 +131,6 @@ for step in "${steps[@]}"; do
             cp -f ../../target/hosted/debug/ours "$out/ours/programs"
             for scenario in gateway front; do repeats ours $scenario "$seeds"; done
             ;;
-        *) fail "there is no step $step: name build, locked, axum, tonic, actix, web, bugs, guide, older or ours" ;;
+        *) fail "there is no step $step: name build, locked, axum, tonic, actix, web, bugs, guide, older, ours or postgres" ;;
     esac
 done

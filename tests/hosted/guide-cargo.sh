@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Stands in for `cargo run` and `cargo test` while tests follow the guide. It compiles only the project in the current
+# Stands in for `cargo build`, `run` and `test` while tests follow the guide. It compiles only the project in the current
 # folder, and links it to libraries that are already built; Cargo would take minutes to build them for each project.
 # It ignores the dependencies in Cargo.toml, so `make new` builds the templates with Cargo itself.
 # GUIDE_LIBRARIES has the paths of the rlibs, one on each line.
@@ -39,6 +39,7 @@ run_tests() {
 library service service/src/lib.rs
 library "${package//-/_}" src/lib.rs
 case $* in
+    build) for source in src/bin/*.rs; do compile "target/debug/$(basename "$source" .rs)" "$source"; done ;;
     "run -- "*)
         compile "target/debug/$package" src/main.rs
         exec "target/debug/$package" "${@:3}"

@@ -30,7 +30,7 @@ use std::{env, fs, thread};
 const POLLS_MAX: usize = 600;
 
 /// The pages of the guide, each with the example that it belongs to. The pages of one example share a folder, in this order.
-pub const CHAPTERS: [(&str, &str); 14] = [
+pub const CHAPTERS: [(&str, &str); 15] = [
     ("readme", "README.md"),
     ("redis", "book/src/guide/quick-start.md"),
     ("redis", "book/src/guide/how-a-run-works.md"),
@@ -44,6 +44,7 @@ pub const CHAPTERS: [(&str, &str); 14] = [
     ("counter", "book/src/guide/failures.md"),
     ("counter", "book/src/guide/ci.md"),
     ("bank", "book/src/guide/production.md"),
+    ("front", "book/src/guide/connect.md"),
     ("orders", "book/src/guide/limits.md"),
 ];
 

@@ -38,6 +38,7 @@ pub mod log;
 mod monitor;
 mod network;
 mod obstacles;
+mod oracles;
 mod otlp;
 #[doc(hidden)]
 pub mod recordings;

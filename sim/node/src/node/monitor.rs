@@ -5,6 +5,7 @@ use super::damage::Damage;
 use super::expiry::Expiry;
 use super::folder::Status;
 use super::obstacles::Obstacles;
+use super::oracles::Oracles;
 use super::series::{self, Series};
 use super::warnings::{Dropped, Drops, Throttle};
 use component::meaning::meaning_by_name;
@@ -259,12 +260,14 @@ pub(crate) struct MarkLogger {
     /// The names of all processes of the cluster.
     pub(crate) names: Arc<[String]>,
     pub(crate) throttle: Throttle,
+    pub(crate) oracles: Oracles,
 }
 
 impl MarkSink for MarkLogger {
     fn state(&mut self, observed: &Observed) {
         let process = &*self.names[self.process];
         let mark = &observed.mark;
+        self.oracles.report(observed);
         self.damage.see(mark);
         let has_switched = self.monitor.lock().meter.see(mark);
         if matches!(&*mark.kind, "disk.full" | "disk.has_room") {
@@ -327,6 +330,7 @@ mod tests {
             process: 0,
             names: ["main".to_owned()].into(),
             throttle: Throttle::default(),
+            oracles: Oracles::connect().unwrap(),
         };
         let file = tempfile::NamedTempFile::new().unwrap();
         let subscriber = tracing_subscriber::fmt().with_ansi(false).with_writer(file.reopen().unwrap()).finish();

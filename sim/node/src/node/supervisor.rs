@@ -10,6 +10,7 @@ use super::folder::{self, Folder, Status};
 use super::identity::{AWAIT_HELP, Interruption, Keeper};
 use super::monitor::{MarkLogger, Monitor};
 use super::obstacles::{Obstacles, StatusFile};
+use super::oracles::Oracles;
 use super::warnings::Throttle;
 use super::{Addresses, Catalog, StartError, endpoint, otlp, recordings};
 use component::metrics;
@@ -346,8 +347,8 @@ impl Supervisor<'_> {
             };
             let monitor = Arc::clone(&self.monitor);
             let (names, damage) = (Arc::clone(&names), Arc::clone(&self.damage));
-            let marks =
-                Box::new(MarkLogger { monitor, damage, process: id.0 as usize, names, throttle: Throttle::default() });
+            let (throttle, oracles) = (Throttle::default(), Oracles::connect()?);
+            let marks = Box::new(MarkLogger { monitor, damage, process: id.0 as usize, names, throttle, oracles });
             let data_dir = self.folder.disk();
             processes.push(LocalProcess { id, incarnation, blueprint, data_dir, seed: None, marks, door: handle });
         }

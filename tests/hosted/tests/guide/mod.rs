@@ -46,6 +46,11 @@ fn the_counter_example_prints_what_its_pages_show() {
 }
 
 #[test]
+fn the_front_example_prints_what_its_pages_show() {
+    follow("front");
+}
+
+#[test]
 fn the_application_example_prints_what_its_pages_show() {
     follow("application");
 }

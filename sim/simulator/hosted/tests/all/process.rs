@@ -256,7 +256,15 @@ fn a_program_runs_beside_ordinary_actors() {
     component::roles! { system "actor": "greets itself" { "main" = Actor } }
     let program = || say(std::net::TcpStream::connect("actor:80").map(drop).map_err(|error| error.kind()));
     let sim = alone(program).nodes(1, roles()[0]).with("limits = { liveness = \"300s\" }");
-    assert_eq!(said(&sim, 0), ["Hello", "Err(TimedOut)"]);
+    let scenario::engine::End::Panicked(caught) = crate::harness::ended(&sim, 0).end else {
+        panic!("the call was not refused")
+    };
+    assert!(caught.message.starts_with("program-0 connects to actor-0, but simulated actors have no sockets"));
+    let (registry, keep) = (sim.registry(), scenario::run::Keep::LITTLE);
+    let scenario = scenario::Scenario::parse("test.toml", &sim.scenario(), &registry).unwrap();
+    assert_eq!(scenario.run(&registry, 0, keep).unwrap().verdict.blame, Some(scenario::Blame::Simulator));
+    let sim = alone(|| std::thread::sleep(Duration::from_secs(9))).nodes(1, roles()[0]);
+    assert_eq!(said(&sim, 0), ["Hello"]);
 }
 
 #[test]

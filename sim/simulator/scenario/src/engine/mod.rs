@@ -337,7 +337,7 @@ impl Engine {
             history.append(&mut self.marks);
         }
         self.marks.clear();
-        match ran {
+        match self.refuse_calls_to_actors().and(ran) {
             // The facts precede any panic, so their violation is reported instead.
             _ if !is_valid => self.phase = Phase::Over(self.end_after_violation()),
             Err(end) => self.phase = Phase::Over(end),

@@ -1,4 +1,5 @@
 //! Gives a new run what its servers need: prepared disks, a first start without faults, and restarts that back off.
+//! Servers that are actors cannot be given sockets.
 
 use super::{End, Engine, Phase};
 use crate::draw::setup::Drawn;
@@ -7,6 +8,13 @@ use crate::failure::panics::{Caught, Interruption};
 use contract::plan::PlanError;
 
 impl Engine {
+    /// Ends a run in which a program waits for actors to accept a connection. The stall would look like its own bug.
+    pub(super) fn refuse_calls_to_actors(&mut self) -> Result<(), End> {
+        let Some(message) = self.judge.logs.call_to_actors(self.world.plan()) else { return Ok(()) };
+        self.judge.interruption = Some(Interruption::Failed(Blame::Simulator));
+        Err(End::Panicked(Caught { message, place: self.scenario.path.clone(), caller: None }))
+    }
+
     pub(super) fn prepare_servers(&mut self, drawn: &Drawn) {
         let Engine { scenario, world, .. } = self;
         if scenario.has_step_command() {

@@ -14,6 +14,8 @@ const ADDRESSES_MAX: usize = 64;
 pub struct Contacts {
     listened: BTreeSet<SocketAddr>,
     called: BTreeSet<(ProcessId, u16)>,
+    /// The nodes that it has tried to connect to. Unlike the ports, these are also known of a Rust function.
+    peers: BTreeSet<ProcessId>,
     /// Whether another node has sent it data.
     has_received: bool,
 }
@@ -27,6 +29,11 @@ impl Contacts {
     /// Records that the node tries to connect to a port.
     pub fn note_call(&mut self, peer: ProcessId, port: u16) {
         self.called.extend((self.called.len() < ADDRESSES_MAX).then_some((peer, port)));
+    }
+
+    /// Records that the node tries to connect to another.
+    pub fn note_peer(&mut self, peer: ProcessId) {
+        self.peers.insert(peer);
     }
 
     /// Records that another node has sent it data.
@@ -69,6 +76,18 @@ impl NodeLogs {
         let mut offered = own.listened.iter().filter(|address| !is_loopback(address));
         let is_called = |port| self.contacts().any(|(from, it)| from != server && it.called.contains(&(server, port)));
         own.has_received || offered.any(|address| is_called(address.port()))
+    }
+
+    /// Explains an attempt to connect to a node of actors, if there was one. Such a node has no ports.
+    pub(crate) fn call_to_actors(&self, plan: &Plan) -> Option<String> {
+        let mut calls = self.contacts().flat_map(|(from, it)| it.peers.iter().map(move |to| (from, *to)));
+        let (from, to) = calls.find(|(_, to)| plan.processes[to.0 as usize].blueprint.initial_files().is_none())?;
+        let [from, to] = [from, to].map(|process| node_of(plan, process));
+        Some(format!(
+            "{} connects to {}, but simulated actors have no sockets: let the role `{}` run `node::main` as a hosted \
+             function, as the guide's chapter \"Connect actors to other programs\" shows",
+            from.name, to.name, to.role
+        ))
     }
 
     pub(crate) fn misses(&self) -> Vec<Miss> {

@@ -225,9 +225,12 @@ impl Os {
             Kind::Listener(_) | Kind::Pair(_) => return remote.and(errno(libc::EISCONN)),
         }
         let connection = self.net.connection(id);
-        if is_new && self.setup.capabilities.has_loader {
+        if is_new {
             let Path { peer, remote, .. } = connection.path;
-            NodeLog::update(self.setup.me, |log| log.contacts.note_call(peer, remote.port()));
+            NodeLog::update(self.setup.me, |log| log.contacts.note_peer(peer));
+            if self.setup.capabilities.has_loader {
+                NodeLog::update(self.setup.me, |log| log.contacts.note_call(peer, remote.port()));
+            }
         }
         if connection.state == State::SynSent {
             let pending = if is_new || call.has_waited { libc::EINPROGRESS } else { libc::EALREADY };
