@@ -8,7 +8,7 @@ use scenario::run::{self, Keep};
 use scenario::stored_run::StoredRun;
 use scenario::token::Token;
 use scenario::units::counted;
-use scenario::{Blame, Registry, Scenario, Verdict, parallel};
+use scenario::{Blame, Exit, Registry, Scenario, Verdict, parallel};
 use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
 
 /// The budget counts runs and events, and not time, so that every machine comes to the same result.
@@ -28,9 +28,11 @@ pub struct Retry {
     /// The first run that fails as the saved one did.
     pub failure: Option<(Scenario, Verdict)>,
     /// The first run that fails in another way.
-    pub other: Option<Verdict>,
+    pub other: Option<(Scenario, Verdict)>,
     /// Whether some run has reported all facts of `expect.reached`.
     pub has_reached: bool,
+    /// Whether some run has passed and was not inconclusive. After a fix, a fault of the saved run may miss.
+    pub has_passed: bool,
     /// Whether it ended before its budget was spent, or gave up a run. Then the failure may still be there.
     pub is_incomplete: bool,
 }
@@ -80,13 +82,19 @@ impl Retry {
     fn add(&mut self, stored: &StoredRun, near: Scenario, verdict: Verdict) {
         self.runs += 1;
         self.has_reached |= near.expect.reached.iter().all(|fact| verdict.coverage.contains_key(fact.as_str()));
+        self.has_passed |= verdict.exit == Exit::Passed;
         if verdict.failed() && verdict.signature.as_deref().map(Token::digest) == stored.signature {
             self.failure = Some((near, verdict));
         } else if verdict.is_late() || verdict.blame == Some(Blame::Machine) {
             self.is_incomplete = true;
         } else if verdict.failed() {
-            self.other.get_or_insert(verdict);
+            self.other.get_or_insert((near, verdict));
         }
+    }
+
+    /// The run that fails in the same way, or else one that fails in another.
+    pub fn failing(&self) -> Option<&(Scenario, Verdict)> {
+        self.failure.as_ref().or(self.other.as_ref())
     }
 
     /// What it has found, for the user.
@@ -94,6 +102,9 @@ impl Retry {
         let runs = counted(self.runs, "run");
         if self.failure.is_some() {
             format!("it still fails the same way: the saved run passes, but {runs} with other timing found it again")
+        } else if let Some((_, other)) = &self.other {
+            let signature = other.signature.as_deref().unwrap_or_default();
+            format!("it fails in another way now: the saved run passes, but {runs} with other timing found {signature}")
         } else if self.is_incomplete {
             format!("the saved run passes, but {runs} with other timing were too few to tell whether the bug is gone")
         } else {
@@ -101,13 +112,6 @@ impl Retry {
                 "it no longer fails, neither in the saved run nor in {runs} with shifted faults and other schedules"
             )
         }
-    }
-
-    /// Names the other failure, if there is one.
-    pub fn warning(&self) -> Option<String> {
-        let other = self.other.as_ref().filter(|_| self.failure.is_none())?;
-        let signature = other.signature.as_deref().unwrap_or_default();
-        Some(format!("warning: a run with other timing fails in another way, with `{signature}`: {}", other.replay()))
     }
 }
 

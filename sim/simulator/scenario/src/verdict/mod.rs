@@ -203,6 +203,11 @@ impl Verdict {
         self.signature.as_deref() == Some(TOO_LONG)
     }
 
+    /// The kinds of fault that took effect.
+    pub fn fired_faults(&self) -> Vec<FaultKind> {
+        self.faults.iter().filter(|(_, count)| count.fired > 0).map(|(kind, _)| *kind).collect()
+    }
+
     /// Whether a power loss took effect.
     pub fn has_lost_power(&self) -> bool {
         self.faults.iter().any(|(kind, count)| *kind == FaultKind::PowerLoss && count.fired > 0)

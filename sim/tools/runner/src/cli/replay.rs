@@ -83,12 +83,16 @@ pub fn replay(session: &mut Session<'_, '_>, args: &ReplayArgs) -> Outcome {
     let mut finished = run::one(session, scenario, seed, is_quiet, keep, args.strace.as_deref(), &limit)?;
     let disk = run::known_disk_needs(session, what, scenario, &finished.verdict, &limit);
     finished.verdict.add_disk_needs(disk);
-    let verdict = &finished.verdict;
     let divergence = recording.as_ref().and_then(|recording| recording.divergence(scenario, &finished.world));
     warn_of_changed_files(session, &earlier, &finished);
-    let (mut word, mut sentence) = compare(&earlier.run, verdict);
+    let (mut word, mut sentence) = compare(&earlier.run, &finished.verdict);
     let retry = if word == "gone" { retry(session, &earlier, args)? } else { Retry::default() };
-    if let Some((near, _)) = &retry.failure {
+    if retry.has_passed && finished.verdict.exit == Exit::Vacuous {
+        // The nearby runs have tested what the saved run missed.
+        (finished.verdict.exit, finished.verdict.facts) = (Exit::Passed, Vec::new());
+    }
+    let verdict = &finished.verdict;
+    if let Some((near, _)) = retry.failing() {
         let exit = report_nearby(session, args, near, seed, &retry);
         run::report_correction(session, &earlier.run, verdict, args.json);
         return exit;
@@ -96,9 +100,6 @@ pub fn replay(session: &mut Session<'_, '_>, args: &ReplayArgs) -> Outcome {
         (word, sentence) = (if retry.is_incomplete { "unknown" } else { word }, retry.sentence());
     }
     let exit = if retry.is_incomplete { Exit::Vacuous } else { verdict.exit };
-    if let Some(warning) = retry.warning() {
-        session.console.note(warning);
-    }
     if args.json {
         let mut object = verdict.object();
         if retry.runs > 0 {
@@ -142,7 +143,7 @@ fn report_nearby(
     let verdict = &finished.verdict;
     if args.json {
         let mut object = verdict.object();
-        object["failure"] = "same".into();
+        object["failure"] = if retry.failure.is_some() { "same" } else { "another" }.into();
         object["nearby_runs"] = retry.runs.into();
         session.console.say(object);
     } else {

@@ -81,3 +81,39 @@ fn a_loss_is_found_again_after_a_harmless_change_and_not_after_its_fix() {
     let Printed { exit, out, .. } = command(&Registry { roles, ..registry() }, &["replay", &small]);
     assert!(exit == Exit::Passed && out.contains("runs with shifted faults and other schedules"), "{out}");
 }
+
+#[test]
+fn a_fault_that_never_fired_does_not_keep_a_barely_shrunk_file_from_passing() {
+    let folder = Folder::new("idle");
+    let idle = "[[fault]]\nkind = 'leap_second'\nevery = '1ms..2ms'\n[swarm]";
+    let (file, small) = (folder.write("user.toml", &lossy().replace("[swarm]", idle)), folder.path("small.toml"));
+    let scenario = Scenario::load(&file, &registry()).unwrap();
+    let seed = (0..300).find(|seed| scenario.run(&registry(), *seed, Keep::LITTLE).unwrap().verdict.failed()).unwrap();
+    let no_time = search::shrink::Options::new(Some(std::time::Duration::ZERO), 1);
+    folder.write(
+        "small.toml",
+        &search::shrink::shrink(&scenario, &registry(), seed, &no_time, &mut |_| {}).unwrap().text,
+    );
+    assert_eq!(command(&registry(), &["replay", &small]).exit, Exit::Violated);
+
+    let mut roles = registry().roles;
+    roles[0] = teller_without_defects();
+    let Printed { exit, out, .. } = command(&Registry { roles, ..registry() }, &["replay", &small]);
+    assert_eq!(exit, Exit::Passed, "{out}");
+}
+
+#[test]
+fn another_failure_near_a_saved_run_is_reported() {
+    let folder = Folder::new("other");
+    let small = shrunk(&folder, &lossy());
+    let text = std::fs::read_to_string(&small).unwrap();
+    folder.write("small.toml", &text.replace("a kept number is gone after a restart", "an earlier symptom"));
+    let mut retried = 0;
+    for change in ["[network]\nlatency = '900ms'", "[disk]\nwrite = '400ms'", "[disk]\nsync = '300ms'"] {
+        folder.write("user.toml", &(lossy() + change));
+        let Printed { exit, out, .. } = command(&registry(), &["replay", &small]);
+        assert!(exit == Exit::Violated && out.contains("it fails in another way now"), "{change}: {out}");
+        retried += usize::from(out.contains("with other timing"));
+    }
+    assert!(retried > 0, "no change has moved the power loss");
+}

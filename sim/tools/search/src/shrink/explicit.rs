@@ -1,7 +1,7 @@
 //! Writes out what a seed drew, so that nothing is left to draw and parts can be removed one by one.
 
 use contract::time::Duration;
-use kernel::Span;
+use kernel::{FaultKind, Span};
 use scenario::file::{Hardware, Strategy, Swarm};
 use scenario::units::Bounds;
 use scenario::{Drawn, FaultEntry, NodeGroup, Scenario};
@@ -54,6 +54,19 @@ pub fn explicit(scenario: &Scenario, drawn: &Drawn) -> Scenario {
         explicit.faults.extend(scenario.faults.first().map(|fault| disabled(fault, scenario.quiet())));
     }
     explicit
+}
+
+/// The scenario with only the kinds of fault that have `fired` in its run; `None` if it has no others.
+pub(super) fn without_idle_faults(scenario: &Scenario, fired: &[FaultKind]) -> Option<Scenario> {
+    let is_idle =
+        |fault: &FaultEntry| !fault.is_disabled() && fault.fault_kind().is_some_and(|it| !fired.contains(&it));
+    scenario.faults.iter().any(is_idle).then(|| {
+        let mut lean = scenario.clone();
+        for fault in lean.faults.iter_mut().filter(|fault| is_idle(fault)) {
+            *fault = disabled(fault, scenario.quiet());
+        }
+        lean
+    })
 }
 
 /// A fault that never occurs, but keeps [`Scenario::quiet`] at `quiet`.

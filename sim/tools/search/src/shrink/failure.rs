@@ -228,11 +228,10 @@ fn observe(
     let world = engine.world();
     let injection =
         |it: &kernel::Decision| Injection { decision: *it, lasts: world.lasting(it), before: world.cut_effect(it) };
-    let failing = Failing {
-        injections: world.decisions().iter().map(injection).collect(),
-        events: engine.healed().filter(|_| stalled.is_some()).unwrap_or(world).events(),
-        copied_at: engine.check.as_ref().map(|check| check.at),
-        steps: world.taken_steps().into(),
-    };
-    Observed { finished: scenario.finish(drawn.seed, engine.run()), failing, stalled, is_late }
+    let injections = world.decisions().iter().map(injection).collect();
+    let events = engine.healed().filter(|_| stalled.is_some()).unwrap_or(world).events();
+    let (copied_at, steps) = (engine.check.as_ref().map(|check| check.at), world.taken_steps().into());
+    let finished = scenario.finish(drawn.seed, engine.run());
+    let failing = Failing { injections, fired: finished.verdict.fired_faults(), events, copied_at, steps };
+    Observed { finished, failing, stalled, is_late }
 }

@@ -248,11 +248,12 @@ impl Job<'_> {
         let schedule = Schedule::start(self.limit, options.time, scenario, self.original);
         let unshrunk = self.unshrunk()?;
         let start = unshrunk.scenario.clone();
+        let finish_unshrunk = || self.finish(&schedule.checks, unshrunk.clone(), &verdict.fired_faults(), &[], None);
         let Some(repetition) = Repetition::of(&start, registry, verdict, &schedule.search.due_alarm()) else {
             if schedule.search.is_due() {
-                return self.finish(&schedule.checks, unshrunk, &[], None);
+                return finish_unshrunk();
             }
-            let Shrunk { seed, signature, .. } = unshrunk;
+            let Shrunk { seed, signature, .. } = &unshrunk;
             let why = format!(
                 "seed {seed} of {path} fails with `{signature}`, but not when it is run again: check it with \
                  `stormproof run {path} --seed {seed} --check-determinism`",
@@ -281,8 +282,8 @@ impl Job<'_> {
             others: search.trials.others.into_list(),
             ..unshrunk.clone()
         };
-        match self.finish(&schedule.checks, found, &search.failing.steps, patience) {
-            Err(_) if may_be_unconfirmed => self.finish(&schedule.checks, unshrunk, &[], None),
+        match self.finish(&schedule.checks, found, &search.failing.fired, &search.failing.steps, patience) {
+            Err(_) if may_be_unconfirmed => finish_unshrunk(),
             finished => finished,
         }
     }
@@ -318,9 +319,24 @@ impl Job<'_> {
         })
     }
 
+    /// Writes the file, if possible without the faults that a search had no time to remove. A regression test demands
+    /// that each of its faults takes effect, so one that has not `fired` in the failing run would keep it from passing.
+    fn finish(
+        &self,
+        limit: &RunLimit,
+        shrunk: Shrunk,
+        fired: &[kernel::FaultKind],
+        taken: &[kernel::Step],
+        patience: Option<Duration>,
+    ) -> Result<Shrunk, Refusal> {
+        explicit::without_idle_faults(&shrunk.scenario, fired)
+            .and_then(|scenario| self.write(limit, Shrunk { scenario, ..shrunk.clone() }, taken, patience).ok())
+            .map_or_else(|| self.write(limit, shrunk, taken, patience), Ok)
+    }
+
     /// Fills in `expect.reached`, `after`, `disk` and `text`. Runs the file, to make sure that it reproduces the failure.
     /// That is the only run of executables that it makes after `limit` is due.
-    fn finish(
+    fn write(
         &self,
         limit: &RunLimit,
         mut shrunk: Shrunk,

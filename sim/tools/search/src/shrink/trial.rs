@@ -6,7 +6,7 @@ use super::others::{OtherFailure, Others};
 use crate::run_limit::RunLimit;
 use contract::Time;
 use contract::time::Duration;
-use kernel::{Decision, NextEffect, Step};
+use kernel::{Decision, FaultKind, NextEffect, Step};
 use scenario::{Scenario, parallel};
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -43,6 +43,8 @@ pub struct Trials<'a> {
 #[derive(Clone)]
 pub struct Failing {
     pub injections: Vec<Injection>,
+    /// The kinds of fault that took effect.
+    pub fired: Vec<FaultKind>,
     /// The length of the run. A stall counts up to the healing: the wait after that is not something to shorten.
     pub events: u64,
     /// The time of the liveness check, if the failure is in a healed copy of the run.

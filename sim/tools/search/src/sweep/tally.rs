@@ -289,12 +289,11 @@ impl Tally {
         }
     }
 
-    /// Adds the runs near a saved failure that has passed. Only one that fails in the same way counts as a run.
+    /// Adds the runs near a saved failure that has passed. Only one that fails counts as a run.
     pub(super) fn add_retry(&mut self, retry: &Retry) {
         self.nearby_runs = retry.runs;
         self.demanded.retain(|_| !retry.has_reached);
-        self.notices.correction.extend(retry.warning());
-        match &retry.failure {
+        match retry.failing() {
             Some((_, verdict)) => {
                 self.count(verdict);
                 self.notices.correction = vec![retry.sentence()];
