@@ -1,5 +1,6 @@
 //! Tests over the whole project.
 
+mod actors;
 mod determinism;
 mod faults;
 mod isolation;

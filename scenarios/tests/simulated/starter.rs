@@ -51,7 +51,7 @@ fn fail() {
     let mut registry = registry();
     registry.oracles.push(oracle::<Small>());
     let text = std::fs::read_to_string(scenario("counter.toml")).unwrap();
-    Test::text(&registry, &text.replace("\"once\"", "\"small\""))
+    Test::text(&registry, &text.replace("\"delivery\"", "\"small\", \"delivery\""))
         .seeds(0..20)
         .shrink_time(std::time::Duration::from_millis(500))
         .run();

@@ -64,9 +64,15 @@ pub mod oracle {
 /// Load for scenarios: a [`Client`](workload::Client) chooses requests, and a [`Driver`](workload::Driver) sends them.
 pub mod workload {
     #[doc(inline)]
-    pub use component::{Client, Driver};
+    pub use component::{Client, Driver, FinalRead, WithFinalRead};
     #[doc(inline)]
     pub use contract::history;
+}
+
+/// The facts of the exactly-once check. The crate `stormproof` has those of all general oracles.
+pub mod general {
+    #[doc(inline)]
+    pub use component::delivery;
 }
 
 /// Metrics, which a node computes from the facts of its actors.

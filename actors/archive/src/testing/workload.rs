@@ -21,6 +21,7 @@ component::config! {
         page: u32 = count(20, 1..=1_000, "messages that a reader asks for at a time"),
         requests: u32 = share(),
         client: u32 = index(),
+        number: u32 = client(),
     }
 }
 
@@ -146,7 +147,7 @@ impl Reader {
 
     /// The number of the open request.
     fn id(&self) -> u64 {
-        (u64::from(self.config.client) << 32) | u64::from(self.asked - 1)
+        (u64::from(self.config.number) << 32) | u64::from(self.asked - 1)
     }
 
     fn next(&mut self, ctx: &mut Ctx<'_, impl Service>) -> Option<Read> {

@@ -17,6 +17,7 @@ component::config! {
     /// Configuration of a client. Its record ids have `index` in their upper half.
     pub struct Config {
         index: u32 = index(),
+        number: u32 = client(),
         buffers: Vec<To<Ingest>> = at("edge", "buffer"),
         primary: To<Scan> = at("primary", "ledger"),
         records: u32 = share(),
@@ -137,7 +138,7 @@ impl Client {
     }
 
     fn hand_in(&mut self, ctx: &mut Ctx<'_, Self>) {
-        let id = (u64::from(self.config.index) << 32) | self.issued.len() as u64;
+        let id = (u64::from(self.config.number) << 32) | self.issued.len() as u64;
         assert!(id & SCAN_BIT == 0, "a client has less than 2^31 records");
         let mut bytes = 1 + ctx.random_below(self.config.record_bytes as u64) as usize;
         // Real clients refuse what no message can hold. Sizes around the edge's limit take its place.
@@ -162,7 +163,7 @@ impl Client {
     }
 
     fn scan_id(&self) -> u64 {
-        (u64::from(self.config.index) << 32) | SCAN_BIT | self.scans
+        (u64::from(self.config.number) << 32) | SCAN_BIT | self.scans
     }
 
     fn read_page(&self, from: u64, ctx: &mut Ctx<'_, Self>) {
@@ -171,7 +172,7 @@ impl Client {
 
     fn on_rows(&mut self, Rows { rows, next }: Rows, ctx: &mut Ctx<'_, Self>) {
         for (_, record) in rows {
-            let mine = record.id >> 32 == u64::from(self.config.index);
+            let mine = record.id >> 32 == u64::from(self.config.number);
             let sent = self.issued.get((record.id & u64::from(u32::MAX)) as usize);
             if mine && sent.is_some_and(|sent| *sent != record.payload) {
                 ctx.mark(mark!("scan.altered", id = record.id));

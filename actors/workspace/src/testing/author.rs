@@ -22,6 +22,7 @@ component::config! {
     /// Configuration of an author.
     pub(crate) struct Config {
         index: u32 = index(),
+        number: u32 = client(),
         programs: Vec<To<Ask>> = near("workspace", "program"),
         names: u64 = count(2, 1..=16, "files that are saved"),
     }
@@ -42,7 +43,7 @@ impl Service for Author {
 
     fn boot(config: &Arc<Config>, ctx: &mut Ctx<'_, Self>) -> Result<Self, Halt> {
         for (number, program) in (0..config.names).zip(config.programs.iter().cycle()) {
-            let id = (u64::from(config.index) << 32) | ID_BIT | number;
+            let id = (u64::from(config.number) << 32) | ID_BIT | number;
             let name = file(number);
             ctx.invoke(Op { id, action: "save", input: Value::from(name.as_str()) });
             ctx.request_with_id(id, *program, Ask::Save { name, text: id.to_string() }, RETRY);

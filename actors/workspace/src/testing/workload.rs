@@ -23,6 +23,7 @@ component::config! {
     /// Configuration of an editor. Its call ids have `index` in their upper half.
     pub struct Config {
         index: u32 = index(),
+        number: u32 = client(),
         paths: Paths = near_node("workspace"),
         programs: Vec<To<Ask>> = near("workspace", "program"),
         requests: u32 = share(),
@@ -162,7 +163,7 @@ impl Editor {
     }
 
     fn ask(&mut self, ask: Ask, ctx: &mut Ctx<'_, Self>) {
-        let call = (u64::from(self.config.index) << 32) | u64::from(self.issued);
+        let call = (u64::from(self.config.number) << 32) | u64::from(self.issued);
         self.issued += 1;
         let (action, about) = match &ask {
             Ask::Save { name, .. } => ("save", Value::from(name.as_str())),

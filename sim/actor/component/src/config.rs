@@ -2,13 +2,17 @@
 
 use contract::calls::Retry;
 use contract::knobs::{Knob, Knobs, Unit};
-use contract::plan::{Directory, PlanError, Site};
+use contract::plan::{Directory, Entry, PlanError, RoleKind, Site};
 use contract::{Addr, Duration, Message, ProcessId};
 use std::collections::BTreeSet;
 use std::ops::RangeInclusive;
 use std::sync::Arc;
 
 /// The configuration of a process. Declare it with [`config!`](crate::config!).
+#[diagnostic::on_unimplemented(
+    message = "`{Self}` is not declared as a configuration",
+    note = "declare it inside `config! {{ }}`, or write `type Config = ();`"
+)]
 pub trait Settings: Send + Sync + Sized + 'static {
     /// Its knobs: limits, intervals and sizes, which scenarios set and seeds vary.
     fn knobs() -> Vec<Knob>;
@@ -60,6 +64,8 @@ pub enum Source {
     Index,
     /// The index of this process among all of its kind on nodes of the role, from 0.
     Nth,
+    /// A number that no other client of the run has.
+    Client,
     /// A nested configuration with its own knobs.
     Part,
     /// How many of the scenario's requests this client issues.
@@ -87,6 +93,10 @@ pub fn rate(default: u64, range: RangeInclusive<u64>, about: &'static str) -> So
 /// A switch.
 pub fn flag(default: bool, about: &'static str) -> Source {
     Source::Knob(Knob::flag("", about, default))
+}
+/// Text, such as a URL. Seeds leave it alone.
+pub fn text(default: &'static str, about: &'static str) -> Source {
+    Source::Knob(Knob::text("", about, default))
 }
 /// A switch that makes runs shorter, and may hide a bug. Seeds leave it off; `shrink` turns it on if the failure remains.
 pub fn shortcut(about: &'static str) -> Source {
@@ -124,6 +134,10 @@ pub fn index() -> Source {
 pub fn nth() -> Source {
     Source::Nth
 }
+/// A number that no other client of the run has, whatever its role: for the upper half of a request's id.
+pub fn client() -> Source {
+    Source::Client
+}
 /// A nested configuration, which is declared elsewhere.
 pub fn part() -> Source {
     Source::Part
@@ -148,6 +162,10 @@ impl Source {
 }
 
 /// A type that a field of a configuration can have.
+#[diagnostic::on_unimplemented(
+    message = "a configuration cannot have a field of the type `{Self}`",
+    note = "use `u32`, `u64`, `usize`, `bool`, `Duration`, `String`, an address, a `Vec` of addresses, or another `config!`"
+)]
 pub trait Given: Sized {
     /// Its value for that process; an error names the field.
     fn given(field: &'static str, source: Source, place: &Place<'_>) -> Result<Self, PlanError>;
@@ -209,6 +227,14 @@ impl Place<'_> {
         self.site.index * self.each + self.number
     }
 
+    /// The processes of workloads are counted first, so that the first client has the shortest ids.
+    fn client(&self) -> usize {
+        let (entries, me) = (self.site.directory.entries(), self.site.me);
+        let order = |entry: &Entry| (entry.kind != RoleKind::Workload, entry.id);
+        let own = entries.iter().find(|entry| entry.id == me).map(order);
+        entries.iter().filter(|entry| Some(order(entry)) < own).count()
+    }
+
     /// The index of the node of `role` that belongs to this one.
     fn nearest(&self, role: &str) -> usize {
         self.site.index % self.site.directory.count(role).max(1)
@@ -238,6 +264,7 @@ macro_rules! numbers {
                     Source::At(role, "") => place.site.directory.count(role) as u64,
                     Source::Index => place.site.index as u64,
                     Source::Nth => place.nth() as u64,
+                    Source::Client => place.client() as u64,
                     Source::Share => {
                         split(place.site.requests, place.site.directory.count(place.role) * place.each, place.nth())?
                     }
@@ -272,6 +299,7 @@ impl Given for Duration {
 impl Given for String {
     fn given(field: &'static str, source: Source, place: &Place<'_>) -> Result<Self, PlanError> {
         match source {
+            Source::Knob(Knob { unit: Unit::Text { .. }, .. }) => Ok(place.site.knobs.text(field).to_owned()),
             Source::Node => Ok(format!("{}-{}", place.role, place.site.index)),
             Source::NearNode(role) => Ok(format!("{role}-{}", place.nearest(role))),
             _ => misfit(field, source),
@@ -333,7 +361,7 @@ fn split(requests: u64, clients: usize, index: usize) -> Result<u64, PlanError> 
 #[macro_export]
 macro_rules! config {
     ($(#[$meta:meta])* $vis:vis struct $name:ident $(in $prefix:literal)? {
-        $($(#[$field_meta:meta])* $field:ident: $type:ty = $source:ident($($argument:expr),* $(,)?)),+ $(,)?
+        $($(#[$field_meta:meta])* $field_vis:vis $field:ident: $type:ty = $source:ident($($argument:expr),* $(,)?)),+ $(,)?
     }) => {
         $crate::config! {
             @named [$($prefix)?] $(#[$meta])* $vis struct $name {

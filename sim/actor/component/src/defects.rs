@@ -28,7 +28,7 @@ pub struct DefectInfo {
 /// ```
 #[macro_export]
 macro_rules! defects {
-    ($($id:ident $($name:ident)? = $title:literal),+ $(,)?) => {
+    ($($id:ident $($name:ident)? = $title:literal $(,)?)+) => {
         /// The defects that can be planted in this component.
         #[derive(Clone, Copy, Debug, PartialEq, Eq)]
         pub enum Defect {
@@ -132,7 +132,7 @@ mod tests {
 
     #[expect(dead_code, reason = "the test needs only a part of what the macro declares")]
     mod declared {
-        crate::defects! { T01 Forgetful = "it has a name", T02 = "it has none" }
+        crate::defects! { T01 Forgetful = "it has a name" T02 = "it has none" }
     }
 
     #[test]

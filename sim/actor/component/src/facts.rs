@@ -42,6 +42,10 @@ impl fmt::Display for Unreadable {
 }
 
 /// A type that a fact's field can have.
+#[diagnostic::on_unimplemented(
+    message = "a fact cannot have a field of the type `{Self}`",
+    note = "use a whole number, `bool`, `String`, `Time` or `Value`, or a `Vec` or an `Option` of these"
+)]
 pub trait Field: Sized {
     /// Converts the field into a fact's value; `None` leaves it out.
     fn into_value(self) -> Option<Value>;
@@ -74,6 +78,8 @@ fields! {
     u64: number => Value::Number(number), Some(Value::Number(number)) => Some(*number);
     u32: number => Value::from(number), Some(Value::Number(number)) => u32::try_from(*number).ok();
     usize: number => Value::from(number), Some(Value::Number(number)) => usize::try_from(*number).ok();
+    i64: number => Value::from(number), Some(value) => value.integer()?.try_into().ok();
+    i32: number => Value::from(number), Some(value) => value.integer()?.try_into().ok();
     Time: time => Value::Number(time.0), Some(Value::Number(nanos)) => Some(Time(*nanos));
     /// A missing flag is false.
     bool: flag => Value::Flag(flag), Some(Value::Flag(flag)) => Some(*flag), None => Some(false);
@@ -125,33 +131,34 @@ impl<T: Field> Field for Option<T> {
 ///         /// An amount was booked.
 ///         Booked { id: u64, amount: u64 } = "bank.booked",
 ///         /// Nothing is left.
-///         Empty {} = "bank.empty" as Notice,
+///         Empty = "bank.empty" as Notice,
 ///     }
 /// }
 /// # use {component::Facts, contract::mark::Meaning};
-/// # let mark = Fact::Empty {}.into_mark();
+/// # let mark = Fact::Empty.into_mark();
 /// # assert_eq!(mark.meaning(), Some(Meaning::Notice));
-/// # assert_eq!(Fact::read(&mark), Some(Ok(Fact::Empty {})));
+/// # assert_eq!(Fact::read(&mark), Some(Ok(Fact::Empty)));
 /// ```
 #[macro_export]
 #[doc(alias = "marks")]
 macro_rules! facts {
     ($(#[$meta:meta])* $vis:vis enum $name:ident {
-        $($(#[$variant_meta:meta])* $variant:ident { $($field:ident: $type:ty),* $(,)? } = $kind:literal
-            $(as $meaning:ident)?),+ $(,)?
+        $($(#[$variant_meta:meta])* $variant:ident
+            $({ $($(#[$field_meta:meta])* $field_vis:vis $field:ident: $type:ty),* $(,)? })?
+            = $kind:literal $(as $meaning:ident)? $(,)?)+
     }) => {
         $(#[$meta])*
         #[derive(Clone, Debug, PartialEq, Eq)]
         #[allow(missing_docs, reason = "a fact is documented as a whole")]
         $vis enum $name {
-            $($(#[$variant_meta])* $variant { $($field: $type),* }),+
+            $($(#[$variant_meta])* $variant $({ $($(#[$field_meta])* $field: $type),* })?),+
         }
 
         impl $crate::Facts for $name {
             fn into_mark(self) -> $crate::contract::Mark {
                 match self {
-                    $($name::$variant { $($field),* } => {
-                        let stated = [$((stringify!($field), $crate::facts::Field::into_value($field))),*];
+                    $($name::$variant { $($($field),*)? } => {
+                        let stated = [$($((stringify!($field), $crate::facts::Field::into_value($field))),*)?];
                         $crate::facts::mark($kind, stated)$(.with_meaning($crate::contract::mark::Meaning::$meaning))?
                     }),+
                 }
@@ -161,8 +168,8 @@ macro_rules! facts {
                 match &*mark.kind {
                     $($kind => {
                         let fields = || Ok($name::$variant {
-                            $($field: $crate::facts::Field::from_value(mark.get(stringify!($field)))
-                                .ok_or($crate::Unreadable { field: stringify!($field) })?),*
+                            $($($field: $crate::facts::Field::from_value(mark.get(stringify!($field)))
+                                .ok_or($crate::Unreadable { field: stringify!($field) })?),*)?
                         });
                         Some(fields())
                     })+

@@ -28,6 +28,7 @@ pub mod config;
 #[cfg(feature = "date")]
 pub mod date;
 pub mod defects;
+pub mod delivery;
 pub mod facts;
 #[doc(alias = "supervision")]
 pub mod family;
@@ -45,7 +46,7 @@ pub mod shared;
 pub mod trial;
 
 pub use backoff::Backoff;
-pub use client::{Client, Driver};
+pub use client::{Client, Driver, FinalRead, WithFinalRead};
 pub use config::Settings;
 pub use facts::{Facts, Unreadable};
 pub use family::{Beyond, Ended, Handle, Restart, SpawnError, Stopping, Supervision, Why};

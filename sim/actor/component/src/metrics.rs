@@ -204,7 +204,7 @@ fn field(fields: Fields, mark: &Mark) -> Option<u64> {
         Value::Number(number) => Some(*number),
         Value::List(values) => Some(values.len() as u64),
         Value::Flag(flag) => Some(u64::from(*flag)),
-        Value::Text(_) => None,
+        Value::Negative(_) | Value::Text(_) => None,
     }
 }
 

@@ -19,7 +19,15 @@ pub enum Unit {
     Rate,
     /// 0 or 1; written as `true` or `false` in a scenario.
     Flag,
+    /// Text, which only a file sets. Its number is always 0.
+    Text {
+        /// The text if no file sets it.
+        default: &'static str,
+    },
 }
+
+/// The longest text of a knob, in bytes.
+pub const TEXT_MAX: usize = 64 << 10;
 
 /// One knob as its component declares it.
 #[derive(Clone, Copy, Debug)]
@@ -63,18 +71,40 @@ impl Knob {
     pub const fn flag(name: &'static str, about: &'static str, default: bool) -> Knob {
         Knob { name, about, unit: Unit::Flag, default: default as u64, least: 0, most: 1, steady: false }
     }
+    /// Text.
+    pub const fn text(name: &'static str, about: &'static str, default: &'static str) -> Knob {
+        Knob { name, about, unit: Unit::Text { default }, default: 0, least: 0, most: 0, steady: true }
+    }
+    /// Its default, if it is text.
+    pub const fn default_text(&self) -> Option<&'static str> {
+        if let Unit::Text { default } = self.unit { Some(default) } else { None }
+    }
 }
 
 /// The values of one role's knobs in one run.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Knobs {
     values: BTreeMap<&'static str, u64>,
+    texts: BTreeMap<&'static str, String>,
 }
 
 impl Knobs {
     /// Every declared knob at its default.
     pub fn defaults(declared: &[Knob]) -> Self {
-        Knobs { values: declared.iter().map(|knob| (knob.name, knob.default)).collect() }
+        Knobs {
+            values: declared.iter().map(|knob| (knob.name, knob.default)).collect(),
+            texts: declared.iter().filter_map(|knob| Some((knob.name, knob.default_text()?.to_owned()))).collect(),
+        }
+    }
+
+    /// Sets a knob that is declared as text.
+    pub fn set_text(&mut self, name: &'static str, text: String) {
+        assert!(self.texts.insert(name, text).is_some(), "knob {name:?} is not declared as text");
+    }
+
+    /// The value of a knob that is declared as text.
+    pub fn text(&self, name: &str) -> &str {
+        self.texts.get(name).unwrap_or_else(|| panic!("knob {name:?} is not declared as text"))
     }
 
     /// Sets a declared knob. Panics if the value is outside its range.

@@ -18,12 +18,36 @@ pub type Name = Cow<'static, str>;
 pub enum Value {
     /// Yes or no.
     Flag(bool),
+    /// A whole number below zero. `From<i64>` makes all others a [`Value::Number`], so that equal numbers are equal values.
+    Negative(#[serde(deserialize_with = "negative")] i64),
     /// A count, an identity, an LSN, nanoseconds.
     Number(u64),
     /// A word or a sentence.
     Text(String),
     /// Several values.
     List(Vec<Value>),
+}
+
+impl Value {
+    /// The whole number that it holds, with its sign.
+    pub fn integer(&self) -> Option<i128> {
+        match *self {
+            Value::Negative(number) => Some(number.into()),
+            Value::Number(number) => Some(number.into()),
+            _ => None,
+        }
+    }
+
+    /// Reads a whole number in decimal digits, with or without a sign.
+    #[doc(hidden)]
+    pub fn parse_integer(text: &str) -> Option<Value> {
+        text.parse().map(Value::Number).or_else(|_| text.parse::<i64>().map(Value::from)).ok()
+    }
+}
+
+fn negative<'de, D: serde::Deserializer<'de>>(deserializer: D) -> Result<i64, D::Error> {
+    let number = i64::deserialize(deserializer)?;
+    if number < 0 { Ok(number) } else { Err(serde::de::Error::custom("not below zero")) }
 }
 
 /// A fact as [`mark!`](crate::mark!) makes it: a kind such as `"edge.acked"`, and named values.
@@ -176,6 +200,7 @@ impl fmt::Display for Value {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Value::Flag(flag) => write!(f, "{flag}"),
+            Value::Negative(number) => write!(f, "{number}"),
             Value::Number(number) => write!(f, "{number}"),
             Value::Text(text) => write!(f, "{text:?}"),
             Value::List(values) => {
@@ -205,6 +230,8 @@ from! {
     u64: number => Value::Number(number);
     u32: number => Value::Number(u64::from(number));
     usize: number => Value::Number(number as u64);
+    i64: number => u64::try_from(number).map_or(Value::Negative(number), Value::Number);
+    i32: number => Value::from(i64::from(number));
     bool: flag => Value::Flag(flag);
     &str: text => Value::Text(text.to_owned());
     String: text => Value::Text(text);

@@ -110,6 +110,8 @@ pub struct Directory {
 pub struct Entry {
     /// The role of its node.
     pub role: &'static str,
+    /// What that role is for.
+    pub kind: RoleKind,
     /// Which node of that role it runs on, from 0.
     pub index: usize,
     /// Its name on its node.
@@ -228,7 +230,8 @@ impl Plan {
                 let name = format!("{}-{index}", population.role.name);
                 for process in (population.role.processes)(&population.knobs) {
                     let id = ProcessId(directory.entries.len() as u32);
-                    directory.entries.push(Entry { role: population.role.name, index, process: process.clone(), id });
+                    let (role, kind) = (population.role.name, population.role.kind);
+                    directory.entries.push(Entry { role, kind, index, process: process.clone(), id });
                     sites.push((population, node, index, id, format!("{name}/{process}"), process));
                 }
                 plan.nodes.push(NodePlan { name, role: population.role.name, kind: population.role.kind });

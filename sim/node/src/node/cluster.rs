@@ -449,11 +449,10 @@ fn read_settings(
         let mut knobs = Knobs::defaults(&known);
         for knob in &known {
             let Some(value) = of_role.table.get(knob.name) else { continue };
-            let Some(read) = settings::read(knob, value.get_ref()) else {
+            if settings::set(&mut knobs, knob, value.get_ref()).is_none() {
                 let message = format!("invalid value for `{}` ({})", knob.name, knob.about);
                 return Err(file.text.error(&value.span(), message, &settings::help(knob)));
-            };
-            knobs.set(knob, read);
+            }
         }
         all.insert(role.name, knobs);
     }

@@ -1,6 +1,6 @@
 //! Reads the settings of a role from a cluster file: one value each, in the units of scenario files.
 
-use contract::knobs::{Knob, Unit};
+use contract::knobs::{Knob, Knobs, TEXT_MAX, Unit};
 use toml::de::DeValue;
 
 /// Time units in nanoseconds.
@@ -16,13 +16,23 @@ const TIMES: [(&str, u64); 7] = [
 /// Size units in bytes.
 const SIZES: [(&str, u64); 4] = [("B", 1), ("KiB", 1 << 10), ("MiB", 1 << 20), ("GiB", 1 << 30)];
 
-/// The value in the setting's unit; `None` if it is malformed or out of range.
-pub(crate) fn read(knob: &Knob, value: &DeValue<'_>) -> Option<u64> {
+/// Sets the knob; `None` if the value is malformed or out of range.
+pub(crate) fn set(knobs: &mut Knobs, knob: &Knob, value: &DeValue<'_>) -> Option<()> {
+    match knob.unit {
+        Unit::Text { .. } => knobs.set_text(knob.name, value.as_str().filter(|it| it.len() <= TEXT_MAX)?.to_owned()),
+        _ => knobs.set(knob, read(knob, value)?),
+    }
+    Some(())
+}
+
+/// The number in the setting's unit.
+fn read(knob: &Knob, value: &DeValue<'_>) -> Option<u64> {
     let number = match knob.unit {
         Unit::Flag => value.as_bool().map(u64::from),
         Unit::Time => value.as_str().and_then(|text| quantity(text, &TIMES)),
         Unit::Bytes => value.as_str().map_or_else(|| integer(value), |text| quantity(text, &SIZES)),
         Unit::Count => integer(value),
+        Unit::Text { .. } => None,
         Unit::Rate => match value {
             DeValue::Float(number) => number.as_str().parse().ok().and_then(|rate: f64| scaled(rate, 1_000_000)),
             _ => integer(value).and_then(|rate| rate.checked_mul(1_000_000)),
@@ -34,7 +44,10 @@ pub(crate) fn read(knob: &Knob, value: &DeValue<'_>) -> Option<u64> {
 /// The remedy for an invalid value.
 pub(crate) fn help(knob: &Knob) -> String {
     let [least, most, default] = [knob.least, knob.most, knob.default].map(|value| show(knob.unit, value));
-    format!("write a value from {least} to {most}; the default is {default}")
+    match knob.unit {
+        Unit::Text { .. } => format!("write text in quotes, of at most {TEXT_MAX} bytes; the default is {default}"),
+        _ => format!("write a value from {least} to {most}; the default is {default}"),
+    }
 }
 
 fn integer(value: &DeValue<'_>) -> Option<u64> {
@@ -66,6 +79,7 @@ fn show(unit: Unit, value: u64) -> String {
         Unit::Time => largest(&TIMES),
         Unit::Bytes => largest(&SIZES),
         Unit::Count => value.to_string(),
+        Unit::Text { default } => format!("{default:?}"),
         Unit::Rate => (value as f64 / 1e6).to_string(),
     }
 }
@@ -79,6 +93,15 @@ mod tests {
         let table = toml::de::DeTable::parse(&source).unwrap();
         let (_, value) = table.get_ref().iter().next().unwrap();
         read(knob, value.get_ref())
+    }
+
+    #[test]
+    fn a_text_setting_takes_only_text() {
+        let knob = Knob::text("url", "", "http://payments");
+        let mut knobs = Knobs::defaults(&[knob]);
+        assert_eq!((set(&mut knobs, &knob, &DeValue::Boolean(true)), knobs.text("url")), (None, "http://payments"));
+        assert_eq!(set(&mut knobs, &knob, &DeValue::String("x".repeat(TEXT_MAX + 1).into())), None);
+        assert_eq!((set(&mut knobs, &knob, &DeValue::String("1..5".into())), knobs.text("url")), (Some(()), "1..5"));
     }
 
     #[test]

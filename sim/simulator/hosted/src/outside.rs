@@ -299,6 +299,7 @@ impl Outside {
         fn hash(value: &contract::Value, digest: &mut Digest) {
             match value {
                 contract::Value::Flag(flag) => flag.hash(digest),
+                contract::Value::Negative(number) => number.hash(digest),
                 contract::Value::Number(number) => number.hash(digest),
                 contract::Value::Text(text) => text.hash(digest),
                 contract::Value::List(values) => {

@@ -53,6 +53,7 @@ impl Details {
     fn mix_value(&mut self, value: &Value) {
         match value {
             Value::Flag(flag) => self.mix(b'f', &[u8::from(*flag)]),
+            Value::Negative(number) => self.mix(b'-', &number.to_le_bytes()),
             Value::Number(number) => self.mix(b'n', &number.to_le_bytes()),
             Value::Text(text) => self.mix(b't', text.as_bytes()),
             Value::List(values) => {

@@ -10,3 +10,9 @@ use std::fmt::Display;
 pub(crate) fn unencodable(payload: &dyn Payload, error: &dyn Display) -> ! {
     panic!("a message of {} cannot be encoded ({error}): {payload:?}", payload.name())
 }
+
+/// Rejects a handler that has tried to open a socket of this machine.
+#[cold]
+pub(crate) fn real_call(process: &str) -> ! {
+    panic!("{process} tried to use the real network, which is blocked: call outside services through an outbox")
+}

@@ -339,6 +339,7 @@ impl Host for ProcessHost<'_> {
 fn value_hash(value: &contract::Value) -> u64 {
     match value {
         contract::Value::Flag(flag) => 2 + u64::from(*flag),
+        contract::Value::Negative(number) => number.cast_unsigned(),
         contract::Value::Number(number) => *number,
         contract::Value::Text(text) => xxh3_64(text.as_bytes()),
         contract::Value::List(values) => values.iter().fold(values.len() as u64, |hash, value| {

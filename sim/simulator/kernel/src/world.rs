@@ -81,6 +81,8 @@ pub struct World {
     /// Values that the fingerprint leaves out; `None` if they are not kept.
     pub(crate) details: Option<Details>,
     deliveries: u64,
+    /// Says whether the handler that has just ended tried to use the real network.
+    has_made_real_call: Option<fn() -> bool>,
     /// A message travels as bytes if its identity has none of these bits.
     pub(crate) codec_mask: u64,
     /// A reused buffer for encoding messages.
@@ -116,6 +118,7 @@ impl World {
             effects: None,
             details: None,
             deliveries: 0,
+            has_made_real_call: None,
             codec_mask: match settings.codec_sample {
                 0 => u64::MAX,
                 sample => sample.next_power_of_two() - 1,
@@ -192,6 +195,11 @@ impl World {
         if let Some(effects) = &mut self.effects {
             into.append(effects);
         }
+    }
+
+    /// Fails the run when `detect` returns true after a handler.
+    pub fn detect_real_calls(&mut self, detect: Option<fn() -> bool>) {
+        self.has_made_real_call = detect;
     }
 
     /// Whether no events are left.
@@ -423,6 +431,9 @@ impl World {
         let state = &mut self.processes[process];
         state.busy_until = local;
         state.cell = Some(cell);
+        if self.has_made_real_call.is_some_and(|detect| detect()) {
+            crate::misuse::real_call(&self.plan.processes[process.0 as usize].name);
+        }
         if let Err(stop) = result {
             self.stopped(process, local, stop);
         }

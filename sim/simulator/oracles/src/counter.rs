@@ -135,9 +135,8 @@ impl Read {
 
 fn integer(value: &Value) -> Option<i128> {
     match value {
-        Value::Number(number) => Some(i128::from(*number)),
         Value::Text(text) => text.parse::<i64>().ok().map(i128::from),
-        _ => None,
+        _ => value.integer(),
     }
 }
 

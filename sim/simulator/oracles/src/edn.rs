@@ -194,7 +194,7 @@ fn edn(value: &Value) -> String {
         Value::Flag(flag) => flag.to_string(),
         // Numbers beyond Clojure's `long` need an `N`.
         Value::Number(number) if *number > i64::MAX as u64 => format!("{number}N"),
-        Value::Number(number) => number.to_string(),
+        Value::Negative(_) | Value::Number(_) => value.to_string(),
         Value::Text(text) => quoted(text),
         Value::List(values) => format!("[{}]", values.iter().map(edn).collect::<Vec<_>>().join(" ")),
     }

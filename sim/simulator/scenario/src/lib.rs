@@ -25,6 +25,7 @@ pub mod exhaust;
 pub mod explore;
 mod failure;
 pub mod file;
+pub mod isolation;
 pub mod judge;
 pub mod legible;
 mod operator;

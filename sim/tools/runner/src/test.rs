@@ -101,7 +101,7 @@ impl<'r> Test<'r> {
     /// If the scenario fails. The message says how, and where to look.
     #[track_caller]
     pub fn run(self) {
-        if let Err(why) = self.outcome() {
+        if let Err(why) = scenario::isolation::isolated(|| self.outcome().map_err(|why| why.to_string())) {
             panic!("{why}");
         }
     }

@@ -27,6 +27,7 @@ component::config! {
     /// Configuration of a host.
     pub struct Config {
         index: u32 = nth(),
+        number: u32 = client(),
         servers: Servers = at("rls", "log"),
         records: u32 = share(),
         rate: Duration = rate(20, 1..=10_000, "batches of records a second that each host appends"),
@@ -222,7 +223,7 @@ impl Host {
         for _ in 0..=ctx.random_below(self.config.batch.min(left)) {
             let Some(most) = room.checked_sub(OVERHEAD) else { break };
             self.issued += 1;
-            let id = (u64::from(self.config.index) << 32) | u64::from(self.issued);
+            let id = (u64::from(self.config.number) << 32) | u64::from(self.issued);
             let bytes = most.min(1 + ctx.random_below(self.config.record_bytes as u64) as usize);
             room = most - bytes;
             ctx.invoke(Op { id, action: "append", input: Value::from(id) });

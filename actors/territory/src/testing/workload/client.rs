@@ -41,6 +41,7 @@ component::config! {
     /// Configuration of a client.
     pub struct Config {
         index: u32 = nth(),
+        number: u32 = client(),
         hosts: Vec<To<Request>> = at("territory", "host"),
         detours: Managers = part(),
         readers: Vec<To<Read>> = at("territory", "host"),
@@ -225,7 +226,7 @@ impl<S: Source> Client<S> {
     fn change(&mut self, subgraph: u32, change: Option<(u64, Vec<Edit>)>, ctx: &mut Ctx<'_, Self>) {
         let change = change.map(|(since, edits)| {
             self.changes += 1;
-            let id = (u64::from(self.config.index + 1) << 32) | self.changes;
+            let id = 1 << 62 | u64::from(self.config.number) << 32 | self.changes;
             ctx.invoke(Op { id, action: "change", input: Value::from(u64::from(subgraph)) });
             Change { id, since, edits, step: None }
         });

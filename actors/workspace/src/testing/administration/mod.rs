@@ -53,6 +53,7 @@ mod config {
         /// Configuration of an administrator.
         pub(crate) struct Administrator {
             index: u32 = index(),
+            number: u32 = client(),
             shell: To<Command> = near("workspace_shell", "shell"),
             requests: u32 = share(),
         }
@@ -137,7 +138,7 @@ struct Administrator {
 
 impl Administrator {
     fn send_next(&mut self, ctx: &mut Ctx<'_, Self>) {
-        let id = (u64::from(self.config.index) << 32) | u64::from(self.issued);
+        let id = (u64::from(self.config.number) << 32) | u64::from(self.issued);
         let changes = self.issued < self.config.requests;
         self.issued += 1;
         ctx.invoke(Op { id, action: "administer", input: Value::from(changes) });

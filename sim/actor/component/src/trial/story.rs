@@ -131,7 +131,7 @@ fn parse_value(text: &str, is_item: bool) -> (Value, &str) {
     let value = match word {
         "true" => Value::Flag(true),
         "false" => Value::Flag(false),
-        word => word.parse().map_or_else(|_| Value::Text(word.to_owned()), Value::Number),
+        word => Value::parse_integer(word).unwrap_or_else(|| word.into()),
     };
     (value, rest.trim_start())
 }

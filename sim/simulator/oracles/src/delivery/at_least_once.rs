@@ -6,8 +6,14 @@ use component::oracle::{Promises, Violation};
 use contract::{Observed, ProcessId, Value};
 
 /// The oracle `at_least_once`: like [`Delivery`], but a consumer may get a message again.
-#[derive(Clone, Debug, Default)]
+#[derive(Clone, Debug)]
 pub struct AtLeastOnce(Delivery);
+
+impl Default for AtLeastOnce {
+    fn default() -> Self {
+        AtLeastOnce(Delivery { allows_repeats: true, ..Delivery::default() })
+    }
+}
 
 impl Oracle for AtLeastOnce {
     type Fact = Fact;
@@ -16,16 +22,19 @@ impl Oracle for AtLeastOnce {
     const INVARIANTS: &'static [&'static str] = &["E2", "E3", Violation::MARKS];
 
     fn see(&mut self, fact: Fact, seen: &Observed) -> Result<(), Violation> {
-        if let Fact::Received { consumer, message } = &fact
-            && self.0.consumers.get(consumer).is_some_and(|known| known.received.contains_key(message))
-        {
-            return Ok(());
-        }
         self.0.see(fact, seen).map_err(|violation| Violation { oracle: Self::NAME, ..violation })
     }
 
     fn counts(&self, fact: &Fact) -> bool {
         self.0.counts(fact)
+    }
+
+    fn ended(&mut self, process: ProcessId) {
+        self.0.ended(process);
+    }
+
+    fn is_waiting(&self) -> bool {
+        self.0.is_waiting()
     }
 
     fn waits_for(&self) -> Option<String> {

@@ -1,37 +1,22 @@
 //! The oracles for queues and streams whose messages have identities.
 
 mod at_least_once;
+mod lists;
 pub mod order;
 
 pub use at_least_once::AtLeastOnce;
+pub use component::delivery::Fact;
 
 use component::Oracle;
 use component::oracle::{Promises, Violation};
 use contract::{Observed, ProcessId, Value};
+use lists::Lists;
 use std::collections::{BTreeMap, BTreeSet};
-
-component::facts! {
-    /// What producers and consumers report. A message is any value that no other message has.
-    #[non_exhaustive]
-    pub enum Fact {
-        /// A producer is about to send it, for the first time or again.
-        Sent { message: Value } = "delivery.sent",
-        /// The system has promised to deliver it.
-        Acked { message: Value } = "delivery.acked",
-        /// A consumer has processed it. Consumers that share the work use one name.
-        Received { consumer: Value, message: Value } = "delivery.received",
-        /// A consumer is about to ask for all messages that are left.
-        Draining { consumer: Value } = "delivery.draining",
-        /// It has been told that there are no more.
-        Drained { consumer: Value } = "delivery.drained",
-        /// The simulator reports that all faults have ended.
-        Healed {} = "system.healed",
-    }
-}
 
 /// The oracle `delivery`: no consumer gets a message twice (E1) or one that nobody sent (E2), and each gets all that
 /// were acknowledged before it began to drain the queue (E3). If a consumer takes messages outside a drain, a healed
-/// run does not converge until each acknowledged message has reached some consumer.
+/// run does not converge until each acknowledged message has reached some consumer. If a producer reads lists, it does
+/// not converge until one after the faults has all of that producer's acknowledged messages.
 #[derive(Clone, Debug, Default)]
 #[non_exhaustive]
 pub struct Delivery {
@@ -39,8 +24,14 @@ pub struct Delivery {
     /// The acknowledged messages in order, each with its event.
     acked: Vec<(Value, u64)>,
     consumers: BTreeMap<Value, Consumer>,
-    /// The acknowledged messages that no consumer has received.
+    /// The acknowledged messages that no consumer has received, and no list has shown.
     undelivered: BTreeSet<Value>,
+    /// The messages that a consumer had received, and did not recover.
+    forgotten: BTreeSet<Value>,
+    lists: Lists,
+    /// The processes that have ended at least once.
+    restarted: BTreeSet<ProcessId>,
+    allows_repeats: bool,
     is_healed: bool,
     /// A process that stays broken may be the consumer, or hold the only copy of a message.
     is_excused: bool,
@@ -48,13 +39,115 @@ pub struct Delivery {
 
 #[derive(Clone, Debug, Default)]
 struct Consumer {
-    /// The event of each message.
-    received: BTreeMap<Value, u64>,
+    received: BTreeMap<Value, Receipt>,
     /// How many messages had been acknowledged when it began to drain the queue.
     due: Option<usize>,
     is_draining: bool,
     /// Whether it takes messages as they come: it has received one since its last drain ended, or without any drain.
     is_listening: bool,
+    reports_recovery: bool,
+}
+
+#[derive(Clone, Copy, Debug)]
+struct Receipt {
+    event: u64,
+    process: ProcessId,
+    incarnation: u32,
+}
+
+impl Receipt {
+    fn of(seen: &Observed) -> Receipt {
+        Receipt { event: seen.event, process: seen.process, incarnation: seen.incarnation }
+    }
+}
+
+impl Delivery {
+    fn receive(&mut self, consumer: &Value, message: Value, seen: &Observed) -> Result<(), Violation> {
+        if !self.sent.contains(&message) {
+            return Err(never_sent(Self::NAME, consumer, &message));
+        }
+        self.undelivered.remove(&message);
+        let known = self.consumers.entry(consumer.clone()).or_default();
+        known.is_listening = !known.is_draining;
+        let Some(first) = known.received.insert(message.clone(), Receipt::of(seen)).filter(|_| !self.allows_repeats)
+        else {
+            return Ok(());
+        };
+        let mut facts = format!("consumer {consumer} got message {message} twice");
+        if first.process == seen.process && first.incarnation < seen.incarnation && !known.reports_recovery {
+            facts += "; if it has only read it back from its disk, report that with `delivery.recovered`";
+        }
+        Err(twice(facts, message).seen_in(&[first.event]))
+    }
+
+    /// A list must have only messages that were sent, and each once.
+    fn check_list(&self, holder: &str, messages: Vec<Value>) -> Result<BTreeSet<Value>, Violation> {
+        let mut distinct = BTreeSet::new();
+        for message in messages {
+            if !self.sent.contains(&message) {
+                let facts = format!("{holder} has message {message}, which nobody sent");
+                return Err(Self::broken("E2", NEVER_SENT, facts).about("message", message));
+            }
+            if let Some(message) = distinct.replace(message).filter(|_| !self.allows_repeats) {
+                let receipts = self.consumers.values().filter_map(|consumer| consumer.received.get(&message));
+                let events = Vec::from_iter(receipts.map(|receipt| receipt.event));
+                return Err(twice(format!("{holder} has message {message} twice"), message).seen_in(&events));
+            }
+        }
+        Ok(distinct)
+    }
+
+    fn recover(&mut self, consumer: Value, messages: Vec<Value>, seen: &Observed) -> Result<(), Violation> {
+        let held = self.check_list(&format!("the recovered state of consumer {consumer}"), messages)?;
+        let known = self.consumers.entry(consumer).or_default();
+        (known.is_listening, known.reports_recovery) = (!known.is_draining, true);
+        let is_gone =
+            |message: &Value, receipt: &mut Receipt| receipt.process == seen.process && !held.contains(message);
+        let gone = BTreeSet::from_iter(known.received.extract_if(.., is_gone).map(|(message, _)| message));
+        for message in held {
+            self.undelivered.remove(&message);
+            known.received.entry(message).or_insert(Receipt::of(seen));
+        }
+        if !gone.is_empty() {
+            // The system may deliver them again, so they are lost only if that never happens.
+            self.lists.forget(&gone);
+            let due =
+                self.acked.iter().map(|(message, _)| message).filter(|it| gone.contains(it) && !self.has_arrived(it));
+            let due = Vec::from_iter(due.cloned());
+            self.undelivered.extend(due);
+            self.forgotten.extend(gone);
+        }
+        Ok(())
+    }
+
+    fn end_drain(&mut self, consumer: &Value, seen: &Observed) -> Result<(), Violation> {
+        let Some(Consumer { received, due: Some(due), is_draining, .. }) = self.consumers.get_mut(consumer) else {
+            return Err(Self::invalid_mark(seen, "`delivery.draining` must come first"));
+        };
+        *is_draining = false;
+        let Some((message, event)) = self.acked[..*due].iter().find(|(it, _)| !received.contains_key(it)) else {
+            return Ok(());
+        };
+        let facts = format!("message {message} was acknowledged, and consumer {consumer} never got it");
+        let lost = Self::broken("E3", "acknowledged message lost", facts).of_loss();
+        Err(lost.about("message", message.clone()).seen_in(&[*event]))
+    }
+
+    fn has_arrived(&self, message: &Value) -> bool {
+        self.lists.has_shown(message) || self.consumers.values().any(|consumer| consumer.received.contains_key(message))
+    }
+
+    /// The first message that a healed run waits for. A consumer that drains the queue says itself which are due.
+    fn first_undelivered(&self) -> Option<&Value> {
+        self.undelivered.first().filter(|_| self.consumers.values().any(|consumer| consumer.is_listening))
+    }
+
+    /// Whether a consumer may have stored a message and crashed before its fact, with no way for the oracle to know.
+    fn may_lack_facts(&self) -> bool {
+        let mut receipts =
+            self.consumers.values().filter(|it| !it.reports_recovery).flat_map(|it| it.received.values());
+        self.lists.is_empty() && receipts.any(|receipt| self.restarted.contains(&receipt.process))
+    }
 }
 
 impl Oracle for Delivery {
@@ -67,64 +160,68 @@ impl Oracle for Delivery {
         match fact {
             Fact::Sent { message } => _ = self.sent.insert(message),
             Fact::Acked { message } => {
-                if !self.consumers.values().any(|consumer| consumer.received.contains_key(&message)) {
+                if !self.has_arrived(&message) {
                     self.undelivered.insert(message.clone());
                 }
+                self.lists.acknowledge(seen.process, self.acked.len());
                 self.acked.push((message, seen.event));
             }
             Fact::Healed {} => self.is_healed = true,
-            Fact::Received { consumer, message } => {
-                if !self.sent.contains(&message) {
-                    return Err(never_sent(Self::NAME, &consumer, &message));
-                }
-                self.undelivered.remove(&message);
-                let known = self.consumers.entry(consumer.clone()).or_default();
-                known.is_listening = !known.is_draining;
-                if let Some(first) = known.received.insert(message.clone(), seen.event) {
-                    let facts = format!("consumer {consumer} got message {message} twice");
-                    let twice = Self::broken("E1", "message delivered twice", facts);
-                    return Err(twice.about("message", message).seen_in(&[first]));
-                }
-            }
+            Fact::Received { consumer, message } => self.receive(&consumer, message, seen)?,
+            Fact::Recovered { consumer, messages } => self.recover(consumer, messages, seen)?,
             Fact::Draining { consumer } => {
                 let known = self.consumers.entry(consumer).or_default();
                 known.due = Some(self.acked.len());
                 known.is_draining = true;
                 known.is_listening = false;
             }
-            Fact::Drained { consumer } => {
-                let Some(Consumer { received, due: Some(due), is_draining, .. }) = self.consumers.get_mut(&consumer)
-                else {
-                    return Err(Self::invalid_mark(seen, "`delivery.draining` must come first"));
-                };
-                *is_draining = false;
-                if let Some((message, event)) = self.acked[..*due].iter().find(|(it, _)| !received.contains_key(it)) {
-                    let facts = format!("message {message} was acknowledged, and consumer {consumer} never got it");
-                    let lost = Self::broken("E3", "acknowledged message lost", facts).of_loss();
-                    return Err(lost.about("message", message.clone()).seen_in(&[*event]));
-                }
+            Fact::Drained { consumer } => self.end_drain(&consumer, seen)?,
+            Fact::Listing {} => self.lists.begin(seen.process, self.is_healed),
+            Fact::Listed { messages } => {
+                let listed = self.check_list("the final read", messages)?;
+                self.undelivered.retain(|message| !listed.contains(message));
+                let ended = self.lists.end(seen.process, listed, &self.acked);
+                ended.ok_or_else(|| Self::invalid_mark(seen, "`delivery.listing` must come first"))?;
             }
+            _ => unreachable!("the oracle knows all of its facts"),
         }
         Ok(())
     }
 
     fn counts(&self, fact: &Fact) -> bool {
-        matches!(fact, Fact::Received { .. } | Fact::Drained { .. })
+        match fact {
+            Fact::Recovered { messages, .. } => !messages.is_empty(),
+            _ => matches!(fact, Fact::Received { .. } | Fact::Drained { .. } | Fact::Listed { .. }),
+        }
+    }
+
+    fn ended(&mut self, process: ProcessId) {
+        self.restarted.insert(process);
     }
 
     fn waits_for(&self) -> Option<String> {
-        // A consumer that drains the queue says itself which messages are due.
-        let is_due =
-            self.is_healed && !self.is_excused && self.consumers.values().any(|consumer| consumer.is_listening);
-        let first = self.undelivered.first().filter(|_| is_due)?;
-        Some(format!(
-            "an acknowledged message has reached no consumer; {first} is missing, {} in all",
-            self.undelivered.len()
-        ))
+        if !self.is_healed || self.is_excused {
+            return None;
+        }
+        let Some(first) = self.first_undelivered() else { return self.lists.pending() };
+        let missing = format!("{first} is missing, {} in all", self.undelivered.len());
+        Some(if self.forgotten.contains(first) {
+            format!("a consumer has lost an acknowledged message in a restart; {missing}")
+        } else if self.may_lack_facts() {
+            let advice = "a crash can fall between a write and its fact, so report `delivery.recovered` at each start";
+            format!("an acknowledged message has reached no consumer; {missing}; {advice}")
+        } else {
+            format!("an acknowledged message has reached no consumer; {missing}")
+        })
+    }
+
+    fn is_waiting(&self) -> bool {
+        self.is_healed && !self.is_excused && (self.first_undelivered().is_some() || self.lists.pending().is_some())
     }
 
     fn awaited(&self) -> Option<(&'static str, Value)> {
-        Some(("message", self.undelivered.first()?.clone()))
+        let message = self.first_undelivered().or(self.lists.first_missing()).or(self.undelivered.first());
+        Some(("message", message?.clone()))
     }
 
     fn promises(&self) -> Option<Promises> {
@@ -138,7 +235,8 @@ impl Oracle for Delivery {
             return Some(format!("nobody received message {message}; drain the queue after the last acknowledgement"));
         }
         self.consumers.iter().filter(|(_, consumer)| consumer.is_listening).find_map(|(name, consumer)| {
-            let (message, _) = self.acked.iter().find(|(message, _)| !consumer.received.contains_key(message))?;
+            let lacks = |message| !consumer.received.contains_key(message) && !self.lists.has_shown(message);
+            let (message, _) = self.acked.iter().find(|(message, _)| lacks(message))?;
             let advice = "let it drain the queue, or give one name to consumers that share the work";
             Some(format!("consumer {name} never got message {message}; {advice}"))
         })
@@ -149,8 +247,14 @@ impl Oracle for Delivery {
     }
 }
 
+const NEVER_SENT: &str = "message that nobody sent";
+
+fn twice(facts: String, message: Value) -> Violation {
+    Delivery::broken("E1", "message delivered twice", facts).about("message", message)
+}
+
 fn never_sent(oracle: &'static str, consumer: &Value, message: &Value) -> Violation {
-    Violation::new(oracle, "E2", "message that nobody sent")
+    Violation::new(oracle, "E2", NEVER_SENT)
         .because(format!("consumer {consumer} got message {message}, which nobody sent"))
         .about("message", message.clone())
 }

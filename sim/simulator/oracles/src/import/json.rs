@@ -44,9 +44,7 @@ pub fn parse_fact(line: &[u8]) -> Result<Mark, String> {
     let mut mark = Mark { kind: kind.into(), facts: Vec::new() };
     for (name, json) in pairs {
         let value = value(json).filter(|_| is_name(&name)).ok_or_else(|| {
-            format!(
-                "{name:?} must be a plain name with text, a whole number from 0, a Boolean, null or a list of these"
-            )
+            format!("{name:?} must be a plain name with text, a whole number, a Boolean, null or a list of these")
         })?;
         mark.facts.push((name.into(), value));
     }
@@ -73,7 +71,7 @@ fn value(json: Json) -> Option<Value> {
     Some(match json {
         Json::Null => Value::List(Vec::new()),
         Json::Bool(flag) => Value::Flag(flag),
-        Json::Number(number) => Value::Number(number.as_u64()?),
+        Json::Number(number) => number.as_u64().map(Value::from).or(number.as_i64().map(Value::from))?,
         Json::String(text) => Value::Text(text),
         Json::Array(items) => Value::List(items.into_iter().map(value).collect::<Option<_>>()?),
         Json::Object(_) => return None,

@@ -84,3 +84,55 @@ fn a_violation_and_a_wait_name_their_message() {
     oracles::announce_healing(&mut panel, contract::Time::ZERO).unwrap();
     assert_eq!(panel.awaited(), Some(("message", contract::Value::Number(1))));
 }
+
+/// What the oracle waits for after this history and the end of the faults, and then after `later`.
+fn pending(before: &str, later: &str) -> Option<String> {
+    let mut oracle = (kind("delivery").make)();
+    for line in before.lines().chain(["sim system.healed"]).chain(later.lines()) {
+        let (process, fact) = line.trim().split_once(' ').unwrap();
+        let mut seen = observed(&format!("x {fact}")).remove(0);
+        seen.process = contract::ProcessId(process.as_bytes()[0].into());
+        oracle.observe(&seen).unwrap();
+    }
+    oracle.pending()
+}
+
+const TWO_ACKED: &str = "a delivery.sent message=1
+    a delivery.sent message=2
+    a delivery.acked message=1
+    a delivery.acked message=2
+    b delivery.received consumer=b message=1";
+
+#[test]
+fn a_recovery_replaces_what_its_process_had_received() {
+    for end in [
+        "b delivery.recovered consumer=b messages=[1 2]\nb delivery.recovered consumer=b messages=[1 2]",
+        "b delivery.recovered consumer=b messages=[]\nb delivery.received consumer=b message=1",
+        "b delivery.recovered consumer=b messages=[1 2]\nb delivery.received consumer=b message=2 <- E1",
+        "c delivery.recovered consumer=b messages=[]\nc delivery.received consumer=b message=1 <- E1",
+        "b delivery.recovered consumer=b messages=[1 2 2] <- E1",
+        "b delivery.recovered consumer=b messages=[3] <- E2",
+    ] {
+        check(kind("delivery"), &format!("{TWO_ACKED}\n{end}"));
+    }
+    check(kind("at_least_once"), &format!("{TWO_ACKED}\nb delivery.recovered consumer=b messages=[1 2 2]"));
+    assert_eq!(pending(TWO_ACKED, "b delivery.recovered consumer=b messages=[1 2]"), None);
+    let lost = "a consumer has lost an acknowledged message in a restart; 1 is missing, 1 in all";
+    assert_eq!(pending(TWO_ACKED, "b delivery.recovered consumer=b messages=[2]").unwrap(), lost);
+    assert!(pending(TWO_ACKED, "b system.exit reason=crash").unwrap().contains("report `delivery.recovered`"));
+}
+
+#[test]
+fn only_a_complete_list_from_after_the_faults_ends_a_run() {
+    let read = |messages: &str| format!("a delivery.listing\na delivery.listed messages=[{messages}]");
+    let early = format!("{TWO_ACKED}\n{}\na delivery.listing", read("1 2"));
+    assert_eq!(pending(&early, "a delivery.listed messages=[1 2]").unwrap(), "the final read gets no reply");
+    let lacks = "the final read lacks an acknowledged message; 1 is missing, 1 in all";
+    assert_eq!(pending(&early, &read("2")).unwrap(), lacks);
+    assert_eq!(pending(&early, &format!("{}\n{}", read("2"), read("2 1"))), None);
+    // Another producer answers only for its own messages.
+    assert_eq!(pending(&early, &format!("{}\nc delivery.listing\nc delivery.listed messages=[]", read("1 2"))), None);
+    for end in [read("1 1") + " <- E1", read("3") + " <- E2", "a delivery.listed messages=[] <- MARKS".to_owned()] {
+        check(kind("delivery"), &format!("{TWO_ACKED}\n{end}"));
+    }
+}

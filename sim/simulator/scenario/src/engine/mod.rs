@@ -182,6 +182,7 @@ impl Engine {
         if scenario.options.swarm.threads == Some(false) {
             world.simplify_threads();
         }
+        world.detect_real_calls(crate::isolation::detector());
         world.set_conditions(scenario.conditions());
         if let Some(date) = scenario.date() {
             world.set_date(date);

@@ -5,7 +5,7 @@
 use super::executable::{bases, reject};
 use super::reader::{Placed, Section};
 use super::value::quoted;
-use crate::file::{Limits, NodeGroup, Scenario, knob};
+use crate::file::{Limits, NodeGroup, Scenario};
 use contract::Duration;
 use contract::plan::RoleKind;
 use contract::program::{Application, FinalCheck, Main};
@@ -39,7 +39,7 @@ pub(super) fn add_groups(top: &Section<'_>, kind: RoleKind, groups: &mut Vec<Nod
     for role in roles_with(top, &["command", "step", "finally"]).into_iter().filter_map(|name| top.registry.role(name))
     {
         if role.kind == kind && groups.iter().all(|group| group.role.name != role.name) {
-            groups.push(NodeGroup::new(*role, 1, knob::Set::new()));
+            groups.push(NodeGroup::new(*role, 1));
         }
     }
 }

@@ -1,17 +1,27 @@
 //! Reads and writes the knob values of scenario files, in the unit and range that the role declares. From a span of
 //! values, each seed draws one.
 
+use crate::file::NodeGroup;
 use crate::file::diagnostic::{Diagnostic, Sink, unknown};
 use crate::file::reader::{self, Place, Placed};
 use crate::file::value::{Bad, float, integer};
 use crate::units::{self, Bounds, show_bounds};
-use contract::knobs::{Knob, Unit};
+use contract::knobs::{Knob, TEXT_MAX, Unit};
 use contract::plan::Role;
 use std::collections::BTreeMap;
 use toml::de::DeValue;
 
 /// The knobs of one role that a file sets.
 pub type Set = BTreeMap<&'static str, Bounds>;
+
+/// Reads `knob = value` into a group's settings. If it is wrong, reports that.
+pub(super) fn read_into(group: &mut NodeGroup, name: &str, place: Place, value: &Placed<'_>, sink: &Sink) {
+    let knob = group.role.knobs.iter().find(|knob| knob.name == name && knob.default_text().is_some());
+    match knob.zip(value.get_ref().as_str().filter(|text| text.len() <= TEXT_MAX)) {
+        Some((knob, text)) => _ = group.texts.insert(knob.name, text.to_owned()),
+        None => group.set.extend(read(&group.role, name, place, value, sink)),
+    }
+}
 
 /// Reads `knob = value` or `knob = span` of `role`. If it is wrong, reports that and returns `None`.
 pub fn read(role: &Role, name: &str, place: Place, value: &Placed<'_>, sink: &Sink) -> Option<(&'static str, Bounds)> {
@@ -42,23 +52,29 @@ pub fn show(knob: &Knob, value: u64) -> String {
 
 /// A knob's value or span as written in a file.
 pub fn show_set(knob: &Knob, set: Bounds) -> String {
-    let is_text = set.least < set.most || matches!(knob.unit, Unit::Bytes | Unit::Time);
-    let text = show_bounds(set, format_of(knob.unit));
-    if is_text { format!("\"{text}\"") } else { text }
-}
-
-/// The range of legal values, as shown to users.
-pub fn range(knob: &Knob) -> String {
-    format!("{}..={}", show(knob, knob.least), show(knob, knob.most))
-}
-
-fn format_of(unit: Unit) -> fn(u64) -> String {
-    match unit {
+    let format: fn(u64) -> String = match knob.unit {
         Unit::Count => |count| count.to_string(),
         Unit::Bytes => units::show_bytes,
         Unit::Time => units::show_nanos,
         Unit::Rate => units::show_ppm,
         Unit::Flag => |flag| (flag != 0).to_string(),
+        Unit::Text { default } => return show_text(default),
+    };
+    let is_quoted = set.least < set.most || matches!(knob.unit, Unit::Bytes | Unit::Time);
+    let text = show_bounds(set, format);
+    if is_quoted { format!("\"{text}\"") } else { text }
+}
+
+/// The value of a text knob as written in a file.
+pub fn show_text(text: &str) -> String {
+    super::value::quoted(text)
+}
+
+/// The range of legal values, as shown to users.
+pub fn range(knob: &Knob) -> String {
+    match knob.unit {
+        Unit::Text { .. } => "text".to_owned(),
+        _ => format!("{}..={}", show(knob, knob.least), show(knob, knob.most)),
     }
 }
 
@@ -69,6 +85,7 @@ fn expected(unit: Unit) -> &'static str {
         Unit::Time => "a duration or a span, as in \"250ms\" or \"1s..5s\"",
         Unit::Rate => "a rate per second or a span, as in 50.0 or \"0.5..200\"",
         Unit::Flag => "true or false",
+        Unit::Text { .. } => "text of at most 64 KiB, which no operator changes",
     }
 }
 
@@ -87,6 +104,7 @@ fn bounds(knob: &Knob, value: &DeValue<'_>) -> Result<Bounds, Bad> {
             Unit::Bytes => units::sizes(text),
             Unit::Time => units::times(text),
             Unit::Rate => units::rates(text),
+            Unit::Text { .. } => return Err(Bad::Type),
         };
         return parsed.map_err(Bad::Content);
     }
@@ -96,7 +114,7 @@ fn bounds(knob: &Knob, value: &DeValue<'_>) -> Result<Bounds, Bad> {
             _ => return Err(outside()),
         },
         Unit::Count | Unit::Bytes => integer(value).ok_or(Bad::Type)?.map_err(|()| outside())?,
-        Unit::Time | Unit::Flag => return Err(Bad::Type),
+        Unit::Time | Unit::Flag | Unit::Text { .. } => return Err(Bad::Type),
     };
     Ok(Bounds::exactly(number))
 }

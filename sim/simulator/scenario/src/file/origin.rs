@@ -130,6 +130,7 @@ fn read_groups(top: &Section<'_>, scenario: &mut Scenario) {
         };
         group.set_counts(changed.counts());
         group.set.extend(changed.set);
+        group.texts.extend(changed.texts);
     }
     parse::read_knobs(top, &mut scenario.groups);
 }

@@ -154,7 +154,7 @@ pub(super) fn read_nodes(top: &Section<'_>) -> Vec<NodeGroup> {
     }
     let group = |(name, place, value)| {
         let role = system_role(&table, name, place)?;
-        let mut group = NodeGroup::new(role, 0, knob::Set::new());
+        let mut group = NodeGroup::new(role, 0);
         group.set_counts(read_counts(&table, name, value)?);
         Some(group)
     };
@@ -198,15 +198,18 @@ fn system_role(table: &Section<'_>, name: &str, place: Place) -> Option<Role> {
 pub(super) fn read_knobs(top: &Section<'_>, groups: &mut [NodeGroup]) {
     let Some(tables) = top.get("knobs").and_then(|value| top.open("knobs", value, &[])) else { return };
     for (name, place, value) in tables.entries() {
-        let Some(role) = system_role(&tables, name, place.clone()) else { continue };
+        if system_role(&tables, name, place.clone()).is_none() {
+            continue;
+        }
         let Some(group) = groups.iter_mut().find(|group| group.role.name == name) else {
             let help = format!("add it: nodes = {{ {name} = 1 }}");
             top.push(format!("the scenario has no node of role `{name}`"), place, "no node has this role", Some(help));
             continue;
         };
         let Some(knobs) = top.open("knobs", value, &[]) else { continue };
-        let read = |(name, place, value)| knob::read(&role, name, place, value, top.sink);
-        group.set.extend(knobs.entries().filter_map(read));
+        for (name, place, value) in knobs.entries() {
+            knob::read_into(group, name, place, value, top.sink);
+        }
     }
 }
 
@@ -221,15 +224,15 @@ pub(super) fn read_workloads(top: &Section<'_>, groups: &mut Vec<NodeGroup>) {
             continue;
         }
         let knobs: Vec<&str> = role.knobs.iter().map(|knob| knob.name).collect();
-        let mut set = knob::Set::new();
+        let mut group = NodeGroup::new(*role, 1);
         for (key, place, value) in section.entries() {
             if knobs.contains(&key) {
-                set.extend(knob::read(role, key, place, value, section.sink));
+                knob::read_into(&mut group, key, place, value, section.sink);
             } else if keys::WORKLOAD.iter().all(|known| known.name != key) {
                 section.unknown_key(key, place, &knobs);
             }
         }
-        let mut group = NodeGroup::new(*role, section.read("count").unwrap_or(1), set);
+        group.count = section.read("count").unwrap_or(1);
         group.options = WorkloadOptions::read(&section, &knobs);
         groups.push(group);
     }

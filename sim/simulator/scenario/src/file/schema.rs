@@ -178,6 +178,7 @@ fn knob_schema(knob: &Knob) -> Value {
             or_text(json!({ "type": "number", "minimum": least, "maximum": most }), RATES)
         }
         Unit::Flag => json!({ "anyOf": [{ "type": "boolean" }, { "const": "false..true" }] }),
+        Unit::Text { .. } => json!({ "type": "string" }),
     };
     schema["description"] = json!(format!("{} Default {}.", knob.about, knob::show(knob, knob.default)));
     schema

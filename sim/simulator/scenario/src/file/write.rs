@@ -212,7 +212,10 @@ fn fields(scenario: &Scenario, rows: fn(&Scenario) -> Vec<Row>, keep: impl Fn(&s
 }
 
 fn knobs(group: &NodeGroup) -> impl Iterator<Item = Row> + '_ {
-    group.role.knobs.iter().map(|knob| (knob.name, group.set.get(knob.name).map(|set| knob::show_set(knob, *set))))
+    group.role.knobs.iter().map(|knob| {
+        let text = group.texts.get(knob.name).map(|text| knob::show_text(text));
+        (knob.name, text.or_else(|| group.set.get(knob.name).map(|set| knob::show_set(knob, *set))))
+    })
 }
 
 fn option_rows(action: &ActionSpec) -> [Row; 2] {

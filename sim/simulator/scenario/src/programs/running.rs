@@ -42,6 +42,8 @@ pub(crate) fn handlers<T>(
     exits: &mut Vec<ErrorExit>,
     body: impl FnOnce() -> T,
 ) -> Result<T, Unwound> {
+    // A handler that panicked at the refusal has left it behind.
+    crate::isolation::take_blocked_call();
     let outer = RUNNING.replace(Some(Running { alarm, exits: std::mem::take(exits) }));
     let result = panics::caught_with_reason(body);
     *exits = RUNNING.replace(outer).map(|running| running.exits).unwrap_or_default();

@@ -188,7 +188,7 @@ impl Value {
 pub(super) fn leaves(value: &contract::Value) -> Vec<String> {
     match value {
         contract::Value::Flag(_) => Vec::new(),
-        contract::Value::Number(number) => vec![number.to_string()],
+        contract::Value::Negative(_) | contract::Value::Number(_) => vec![value.to_string()],
         contract::Value::Text(text) => Vec::from_iter((!text.is_empty()).then(|| text.clone())),
         contract::Value::List(values) => values.iter().flat_map(leaves).collect(),
     }

@@ -165,9 +165,10 @@ fn knob_object(knob: &Knob) -> Value {
         Unit::Time => "nanoseconds",
         Unit::Rate => "millionths_per_second",
         Unit::Flag => "flag",
+        Unit::Text { .. } => "text",
     };
     json!({
         "name": knob.name, "about": knob.about, "unit": unit,
-        "default": knob.default, "least": knob.least, "most": knob.most,
+        "default": knob.default, "least": knob.least, "most": knob.most, "default_text": knob.default_text(),
     })
 }

@@ -168,6 +168,9 @@ fn dispatch(session: &mut Session<'_, '_>, matches: &ArgMatches) -> Outcome {
             session.reserve(&file)?;
         }
     }
+    if cli.command.only_simulates() {
+        isolate();
+    }
     match cli.command {
         Command::Run(args) => run::run(session, args),
         Command::Compare(args) => compare::compare(session, args),
@@ -197,6 +200,28 @@ fn dispatch(session: &mut Session<'_, '_>, matches: &ArgMatches) -> Outcome {
         Command::List(args) => list::list(session, &args),
         Command::RealProcess { args, process } => real_run::process(session, args, &process),
         Command::RealQuiet(args) => real_run::quiet(session, args),
+    }
+}
+
+impl Command {
+    /// Whether it runs actors in this process and needs no network. A queue is connected before the isolation.
+    fn only_simulates(&self) -> bool {
+        use Command::{CrashPoints, Debug, Defects, Exhaust, Explain, History, Replay, Shrink};
+        match self {
+            Command::Run(args) => !args.real,
+            Command::Sweep(args) => args.options.queue.is_none(),
+            Replay(_) | Explain(_) | Debug(_) | Shrink(_) | CrashPoints(_) | History(_) | Exhaust(_) | Defects(_) => {
+                true
+            }
+            _ => false,
+        }
+    }
+}
+
+/// Isolation cannot be undone, so it is only for a command that is the `main` of its process.
+fn isolate() {
+    if program::FILE.get().is_some() {
+        scenario::isolation::isolate_this_thread();
     }
 }
 
@@ -301,6 +326,8 @@ impl Session<'_, '_> {
             return Err(Error::usage("--queue needs a program that is built with the feature `queue`"));
         };
         let queue = real.queue(url).map_err(Error::infrastructure)?;
+        // The connection has a thread of its own by now.
+        isolate();
         for warning in queue.warnings() {
             self.console.note(format!("warning: {warning}"));
         }

@@ -20,12 +20,13 @@ struct Template {
 const WORKFLOW: (&str, &str) = (".github/workflows/test.yml", include_str!("new/test.yml"));
 
 const ACTOR: Template = Template {
-    about: "a counter, its oracle and two scenarios",
+    about: "a counter, its client and two scenarios",
     files: &[
         WORKFLOW,
         (".gitignore", "/target\n/explain.html\n"),
         ("Cargo.toml", include_str!("new/manifest.toml")),
         ("README.md", include_str!("new/readme.md")),
+        ("clippy.toml", include_str!("new/lints.toml")),
         ("scenarios/counter.toml", include_str!("new/counter.toml")),
         ("scenarios/forgetful.toml", include_str!("new/forgetful.toml")),
         ("src/lib.rs", include_str!("new/lib.rs")),

@@ -39,7 +39,7 @@ pub struct RunArgs {
     check_determinism: bool,
     /// Uses real processes, sockets, disks and clocks instead of simulated ones.
     #[arg(long, conflicts_with = "trace", help_heading = "Real processes")]
-    real: bool,
+    pub(super) real: bool,
     /// If the run fails, writes a recording to this file (*.recording), for `replay` with a later build.
     #[arg(long, value_name = "FILE", conflicts_with = "real", help_heading = "Output")]
     record: Option<PathBuf>,

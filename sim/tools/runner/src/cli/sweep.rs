@@ -31,7 +31,7 @@ pub struct SweepArgs {
     #[arg(default_value = super::files::USUAL)]
     paths: Vec<String>,
     #[command(flatten)]
-    options: Options,
+    pub(super) options: Options,
     /// Writes to this folder: index.html, results.jsonl with one JSON object per run, and failures/, with a folder per
     /// signature that holds its smallest scenario, report, token and facts, and the logs and disks of its nodes.
     /// Retries the failures of earlier sweeps there first, and keeps each until it is fixed. Replaces their other results.

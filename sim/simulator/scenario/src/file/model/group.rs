@@ -20,6 +20,8 @@ pub struct NodeGroup {
     pub count: usize,
     /// The knobs that the file sets.
     pub set: knob::Set,
+    /// Those that are text.
+    pub texts: BTreeMap<&'static str, String>,
     /// The fewest nodes, if the file gives a range.
     pub(crate) count_least: Option<u64>,
     /// The optional keys of its `[[workload]]`.
@@ -39,8 +41,16 @@ pub(crate) struct Program {
 }
 
 impl NodeGroup {
-    pub(crate) fn new(role: Role, count: usize, set: knob::Set) -> NodeGroup {
-        NodeGroup { role, count, set, count_least: None, options: WorkloadOptions::default(), program: None }
+    pub(crate) fn new(role: Role, count: usize) -> NodeGroup {
+        NodeGroup {
+            role,
+            count,
+            set: knob::Set::new(),
+            texts: BTreeMap::new(),
+            count_least: None,
+            options: WorkloadOptions::default(),
+            program: None,
+        }
     }
 
     /// The role's default knobs, with the file's settings applied. `draw` picks the value from the bounds of a setting.
@@ -50,6 +60,9 @@ impl NodeGroup {
             if let Some(&set) = self.set.get(knob.name) {
                 knobs.set(knob, draw(knob, set));
             }
+        }
+        for (name, text) in &self.texts {
+            knobs.set_text(name, text.clone());
         }
         knobs
     }

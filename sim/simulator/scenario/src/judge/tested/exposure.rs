@@ -60,7 +60,9 @@ impl Exposure {
     pub fn see(&mut self, seen: &Observed, panel: &Panel) {
         match &*seen.mark.kind {
             "delivery.acked" => self.enqueued.push(seen.at),
-            "delivery.received" | "delivery.drained" => self.last_dequeued = Some(seen.at),
+            "delivery.received" | "delivery.recovered" | "delivery.drained" | "delivery.listed" => {
+                self.last_dequeued = Some(seen.at)
+            }
             CHECKED if self.counts_steps => self.last_dequeued = Some(seen.at),
             COMPLETE if self.counts_steps => {
                 self.enqueued.push(seen.at);

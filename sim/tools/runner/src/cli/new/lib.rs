@@ -1,13 +1,11 @@
-//! A counter that adds each amount once, whatever happens to machines, disks and links.
-//!
-//! - **C1** No request is added twice.
-//! - **C2** A restart forgets nothing.
+//! A counter that adds each amount exactly once, whatever happens to machines, disks and links.
 
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use stormproof::actor::{Ctx, Halt, Request, Service, To, config, defects, facts, hears, request, roles};
-use stormproof::oracle::{Observed, Oracle, Promises, Violation, oracle};
+use stormproof::general::delivery::Fact::{Received, Recovered};
+use stormproof::oracle::Value;
 use stormproof::storage::Log;
 use stormproof::testing::Registry;
 use stormproof::workload::{Client, Driver};
@@ -29,10 +27,8 @@ hears! {
 }
 
 facts! {
-    /// Facts that the counter emits for the oracle below.
+    /// Facts of the counter's own, for stories and for oracles that you add.
     pub enum Fact {
-        /// The counter has started and read its log.
-        Opened { sum: u64 } = "counter.opened",
         /// The counter has added the amount of a request.
         Added { id: u64, sum: u64 } = "counter.added",
     }
@@ -49,12 +45,11 @@ config! {
     }
 }
 
-/// An entry in the counter's log.
+/// An entry in the counter's log. To store something else, add a variant at the end: old logs then still open.
 #[derive(Clone, Copy, Debug, Serialize, Deserialize)]
-struct Entry {
-    /// The id of the request.
-    id: u64,
-    amount: u64,
+enum Entry {
+    /// The request with this id was added.
+    Added { id: u64, amount: u64 },
 }
 
 /// A counter with a log.
@@ -75,13 +70,11 @@ impl Service for Counter {
         let mut entries = Vec::new();
         let log = Log::open("counter.log", ctx, |entry| entries.push(entry))?;
         let mut counter = Counter { log, sum: 0, added: BTreeMap::new() };
-        for entry in entries {
-            counter.apply(entry);
-        }
+        let messages = entries.into_iter().map(|entry| counter.apply(entry).into()).collect();
+        ctx.emit(Recovered { consumer: "counter".into(), messages });
         if config.planted.has(Defect::ForgetsRequests) {
             counter.added.clear();
         }
-        ctx.emit(Fact::Opened { sum: counter.sum });
         Ok(counter)
     }
 
@@ -90,10 +83,11 @@ impl Service for Counter {
         let call = request.call;
         // A client retries until it gets a reply, always with the same id.
         if !self.added.contains_key(&call.id) {
-            let entry = Entry { id: call.id, amount: request.body().amount };
+            let entry = Entry::Added { id: call.id, amount: request.body().amount };
             // The entry is durable before the reply leaves, so no crash can undo a confirmed request.
             self.log.append(&entry, ctx)?;
             self.apply(entry);
+            ctx.emit(Received { consumer: "counter".into(), message: call.id.into() });
             ctx.emit(Fact::Added { id: call.id, sum: self.sum });
         }
         call.reply(self.added[&call.id], ctx);
@@ -102,10 +96,15 @@ impl Service for Counter {
 }
 
 impl Counter {
-    /// Updates the state. Recovery calls this too, so it must not send or emit anything.
-    fn apply(&mut self, entry: Entry) {
-        self.sum += entry.amount;
-        self.added.insert(entry.id, self.sum);
+    /// Updates the state, and returns the request's id. Recovery calls this too, so it must not send or emit anything.
+    fn apply(&mut self, entry: Entry) -> u64 {
+        match entry {
+            Entry::Added { id, amount } => {
+                self.sum += amount;
+                self.added.insert(id, self.sum);
+                id
+            }
+        }
     }
 }
 
@@ -134,47 +133,9 @@ impl Client for Adder {
     fn next(&mut self, ctx: &mut Ctx<'_, Driver<Self>>) -> (To<Add>, Add) {
         (self.config.counter, Add { amount: 1 + ctx.random_below(self.config.most) })
     }
-}
 
-/// Checks that the counter neither forgets nor repeats.
-#[derive(Clone, Debug, Default)]
-pub struct Once {
-    /// The sum after each request, by its id.
-    added: BTreeMap<u64, u64>,
-    sum: u64,
-    /// The number of requests that a later addition or restart was checked against.
-    checked: usize,
-}
-
-impl Oracle for Once {
-    type Fact = Fact;
-    const NAME: &'static str = "once";
-    const ABOUT: &'static str = "each request is added once, and no restart forgets it";
-    const INVARIANTS: &'static [&'static str] = &["C1", "C2", Violation::MARKS];
-
-    fn see(&mut self, fact: Fact, _: &Observed) -> Result<(), Violation> {
-        self.checked = self.added.len();
-        match fact {
-            Fact::Opened { sum } if sum < self.sum => {
-                let details = format!("the sum was {}, and is {sum} after a restart", self.sum);
-                return Err(Self::broken("C2", "a restart forgot requests", details));
-            }
-            // The sum may be higher: a crash can come between writing an entry and emitting its fact.
-            Fact::Opened { sum } => self.sum = sum,
-            Fact::Added { id, sum } => {
-                if let Some(before) = self.added.insert(id, sum) {
-                    let details = format!("request {id} made the sum {before}, and later {sum}");
-                    return Err(Self::broken("C1", "a request was added twice", details));
-                }
-                self.sum = sum;
-            }
-        }
-        Ok(())
-    }
-
-    fn promises(&self) -> Option<Promises> {
-        let promises = Promises::new(self.added.len(), "added", self.checked, "checked later");
-        Some(promises.with_advice("raise `limits.requests`"))
+    fn message_of(id: u64, _: &Add) -> Option<Value> {
+        Some(id.into())
     }
 }
 
@@ -185,6 +146,6 @@ roles! {
 
 /// Everything that scenario files can name.
 pub fn registry() -> Registry {
-    let registry = Registry::of(roles(), [oracle::<Once>()]);
-    registry.with_defect(Defect::ForgetsRequests, Once::NAME, "scenarios/forgetful.toml")
+    let registry = Registry::of(roles(), []);
+    registry.with_defect(Defect::ForgetsRequests, "delivery", "scenarios/forgetful.toml")
 }

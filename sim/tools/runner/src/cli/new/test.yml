@@ -16,6 +16,7 @@ jobs:
       - if: github.event_name == 'schedule'
         name: choose seeds that no earlier night has run
         run: echo "STORMPROOF_SEEDS=${GITHUB_RUN_NUMBER}000000000..$((GITHUB_RUN_NUMBER + 1))000000000" >>"$GITHUB_ENV"
+      - run: cargo clippy
       - run: cargo test
       - uses: actions/upload-artifact@v6
         if: failure()

@@ -190,9 +190,9 @@ impl Visit for Fields {
     }
 }
 
-/// `tracing` has no lists, so `?numbers` is read back from its text. So are signed numbers that are not negative.
+/// `tracing` has no lists, so `?numbers` is read back from its text. So are signed numbers.
 fn parse(text: String) -> Value {
-    let number = |text: &str| text.parse().ok().filter(|number: &u64| number.to_string() == text).map(Value::Number);
+    let number = |text: &str| Value::parse_integer(text).filter(|number| number.to_string() == text);
     let list = || {
         let inside = text.strip_prefix('[')?.strip_suffix(']')?;
         inside.split_terminator(", ").map(number).collect::<Option<_>>().map(Value::List)
@@ -209,7 +209,8 @@ mod tests {
         assert_eq!(parse("[]".into()), Value::List(Vec::new()));
         assert_eq!(parse("[1, 20]".into()), Value::from(vec![1_u64, 20]));
         assert_eq!(parse("7".into()), Value::Number(7));
-        for text in ["-7", "007", "+7", "[a]", "[1, x]", "1.5", ""] {
+        assert_eq!(parse("-7".into()), Value::Negative(-7));
+        for text in ["-0", "007", "+7", "[a]", "[1, x]", "1.5", ""] {
             assert_eq!(parse(text.into()), Value::from(text));
         }
     }

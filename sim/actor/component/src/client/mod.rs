@@ -1,12 +1,17 @@
 //! Clients: workloads that send requests, as many and as fast as a scenario says.
 //!
 //! A [`Client`] only decides which request comes next. The driver does the rest: the rate, the limit on open requests,
-//! retries, the history for oracles, and the end. Clients never give up, so an operation that never completes means
-//! that the system has not converged.
+//! retries, the history for oracles, and the end. A client that gives up on a request comes back with the same id, so an
+//! operation that never completes means that the system has not converged.
 //!
 //! Each request is a step with the draws of [`Client::next`], so the shrinker can remove any one.
 
+mod final_read;
+
+pub use final_read::{FinalRead, WithFinalRead};
+
 use crate::config::{Place, Settings};
+use crate::delivery::Fact;
 use crate::requests::{Question, Reply, To};
 use crate::service::{Ctx, Service};
 use contract::calls::Retry;
@@ -14,9 +19,13 @@ use contract::history::{Done, Op, Outcome};
 use contract::knobs::Knob;
 use contract::plan::PlanError;
 use contract::step::NextStep;
-use contract::{Duration, Halt, Value, mark};
+use contract::{Duration, Halt, Time, Value, mark};
+use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Debug;
 use std::sync::Arc;
+
+/// A client that has given up stays away for a second, doubled up to this many times.
+const ABSENCE_DOUBLINGS: u64 = 6;
 
 /// A workload that sends one kind of request.
 #[doc(alias = "Workload")]
@@ -31,6 +40,13 @@ pub trait Client: Clone + Debug + Send + Sized + 'static {
 
     /// The next request, and its receiver.
     fn next(&mut self, ctx: &mut Ctx<'_, Driver<Self>>) -> (To<Self::Question>, Self::Question);
+
+    /// The message that a request hands in, for the oracle `delivery`: usually its `id`. The driver reports it as sent,
+    /// and as acknowledged once the outcome is [`Outcome::Ok`].
+    fn message_of(id: u64, question: &Self::Question) -> Option<Value> {
+        let _ = (id, question);
+        None
+    }
 
     /// The receivers to try in turn if a request gets no reply. By default it is repeated to the same process.
     fn fallbacks(&self) -> &[To<Self::Question>] {
@@ -71,6 +87,7 @@ crate::config! {
         retry_longest: Duration = millis(2_000, 100..=30_000, "longest wait between two retries"),
         requests: u32 = share(),
         client: u32 = index(),
+        number: u32 = client(),
     }
 }
 
@@ -96,24 +113,84 @@ pub struct Driver<C: Client> {
     client: C,
     pace: Pace,
     issued: u32,
+    /// What the ids of its requests are counted from.
+    first_id: u64,
+    /// The open requests that it gives up on if they time out.
+    impatient: BTreeSet<u64>,
+    given_up: BTreeMap<u64, GivenUp<C::Question>>,
+    is_done: bool,
+}
+
+/// A request that the client will come back with.
+#[derive(Clone, Debug)]
+struct GivenUp<Q: Question> {
+    to: To<Q>,
+    question: Q,
+    until: Time,
+}
+
+/// The timers of a driver.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Tick {
+    /// The next request is due.
+    Next,
+    /// It may be time to come back with a request.
+    Return,
+    /// The final read is repeated.
+    Read,
+}
+
+impl Pace {
+    fn retry(&self) -> Retry {
+        Retry { first: self.retry_first, longest: self.retry_longest.max(self.retry_first), deadline: None }
+    }
 }
 
 impl<C: Client> Driver<C> {
     fn ask(&self, id: u64, to: To<C::Question>, question: C::Question, ctx: &mut Ctx<'_, Self>) {
-        let longest = self.pace.retry_longest.max(self.pace.retry_first);
-        let deadline = (!self.client.fallbacks().is_empty()).then_some(longest);
-        ctx.request_with_id(id, to, question, Retry { first: self.pace.retry_first, longest, deadline });
+        let retry = self.pace.retry();
+        let deadline = match self.impatient.contains(&id) {
+            true => Some(retry.first),
+            false => (!self.client.fallbacks().is_empty()).then_some(retry.longest),
+        };
+        ctx.request_with_id(id, to, question, Retry { deadline, ..retry });
+    }
+
+    /// Behaves like a caller whose timeout has passed: it ignores a late reply, and is silent for a while.
+    fn give_up(&mut self, id: u64, to: To<C::Question>, question: C::Question, ctx: &mut Ctx<'_, Self>) {
+        let until = ctx.now() + Duration::from_secs(1 << ctx.random_below(ABSENCE_DOUBLINGS + 1));
+        self.given_up.insert(id, GivenUp { to, question, until });
+        if !ctx.timer_is_set(Tick::Return) {
+            ctx.set_timer(Tick::Return, self.pace.retry_first);
+        }
+    }
+
+    /// The end of the faults also ends each absence, which must not use up the time for converging.
+    fn come_back(&mut self, ctx: &mut Ctx<'_, Self>) {
+        let (now, is_healed) = (ctx.now(), ctx.parts().0.machine().is_none_or(|machine| machine.is_healed()));
+        let due = Vec::from_iter(self.given_up.extract_if(.., |_, request| is_healed || request.until <= now));
+        for (id, GivenUp { to, question, .. }) in due {
+            self.ask(id, to, question, ctx);
+        }
+        if !self.given_up.is_empty() {
+            ctx.set_timer(Tick::Return, self.pace.retry_first);
+        }
+    }
+
+    fn in_flight(&self, ctx: &Ctx<'_, Self>) -> usize {
+        ctx.open::<C::Question>() + self.given_up.len()
     }
 
     /// Sets the timer for the next request, or reports that the client is done.
-    fn pause(&self, ctx: &mut Ctx<'_, Self>) {
+    fn pause(&mut self, ctx: &mut Ctx<'_, Self>) {
         let next = next_step(ctx);
         let has_more = if next == NextStep::Any { self.issued < self.pace.requests } else { next != NextStep::Done };
         if !has_more {
-            if ctx.open::<C::Question>() == 0 {
+            if self.in_flight(ctx) == 0 {
+                self.is_done = true;
                 ctx.mark(mark!("workload.done", client = self.pace.client));
             }
-        } else if !ctx.timer_is_set(()) {
+        } else if !ctx.timer_is_set(Tick::Next) {
             let usual = ctx.random_between(self.pace.rate / 2, self.pace.rate + self.pace.rate / 2);
             let after = match next {
                 _ if self.skips(next) => Duration::ZERO,
@@ -121,12 +198,12 @@ impl<C: Client> Driver<C> {
                 NextStep::Listed { wait: Some(wait), .. } if !wait.is_zero() || self.has_room(ctx) => wait,
                 _ => usual,
             };
-            ctx.set_timer((), after);
+            ctx.set_timer(Tick::Next, after);
         }
     }
 
     fn has_room(&self, ctx: &Ctx<'_, Self>) -> bool {
-        ctx.open::<C::Question>() < self.pace.window
+        self.in_flight(ctx) < self.pace.window
     }
 
     /// Whether the next request was removed from the list. Its timer still fires, because the fate of every later message
@@ -136,11 +213,12 @@ impl<C: Client> Driver<C> {
     }
 
     fn issue(&mut self, ctx: &mut Ctx<'_, Self>) {
-        let id = (u64::from(self.pace.client) << 32) | u64::from(self.issued);
-        self.issued += 1;
+        // The simulator's count of steps outlives a crash of the client.
         if let Some(steps) = ctx.parts().0.steps() {
-            steps.begin();
+            self.issued = steps.begin() as u32;
         }
+        let id = self.first_id + u64::from(self.issued);
+        self.issued += 1;
         let (to, question) = self.client.next(ctx);
         let words = format!("{question:?}");
         if let Some(steps) = ctx.parts().0.steps() {
@@ -148,6 +226,12 @@ impl<C: Client> Driver<C> {
             steps.end();
         }
         ctx.invoke(Op { id, action: C::action_of(&question), input: Value::from(words) });
+        if let Some(message) = C::message_of(id, &question) {
+            ctx.emit(Fact::Sent { message });
+        }
+        if ctx.choose("client.gives_up") {
+            self.impatient.insert(id);
+        }
         self.ask(id, to, question, ctx);
     }
 }
@@ -159,30 +243,53 @@ fn next_step<S: Service>(ctx: &mut Ctx<'_, S>) -> NextStep {
 impl<C: Client> Service for Driver<C> {
     type Config = Driven<C::Config>;
     type Heard = Reply<C::Question>;
-    type Timer = ();
+    type Timer = Tick;
     const IS_CLIENT_DRIVER: bool = true;
 
     fn boot(config: &Arc<Self::Config>, ctx: &mut Ctx<'_, Self>) -> Result<Self, Halt> {
-        let driver = Driver { client: C::new(&config.own), pace: config.pace.clone(), issued: 0 };
+        // Where nothing counts the steps, chance keeps the ids of two incarnations apart.
+        let start = if ctx.parts().0.steps().is_some() { 0 } else { ctx.random_below(1 << 31) };
+        let mut driver = Driver {
+            client: C::new(&config.own),
+            pace: config.pace.clone(),
+            issued: 0,
+            first_id: u64::from(config.pace.number) << 32 | start,
+            impatient: BTreeSet::new(),
+            given_up: BTreeMap::new(),
+            is_done: false,
+        };
         driver.pause(ctx);
         Ok(driver)
     }
 
     fn hear(&mut self, answer: Reply<C::Question>, ctx: &mut Ctx<'_, Self>) -> Result<(), Halt> {
         let Reply { id, question, to, answer, .. } = answer;
+        let is_impatient = self.impatient.remove(&id);
         let Some(answer) = answer else {
             let all = self.client.fallbacks();
-            let next = all.iter().skip_while(|other| **other != to).nth(1).or(all.first());
-            self.ask(id, next.copied().unwrap_or(to), question, ctx);
+            let next = all.iter().skip_while(|other| **other != to).nth(1).or(all.first()).copied().unwrap_or(to);
+            if is_impatient {
+                self.give_up(id, next, question, ctx)
+            } else {
+                self.ask(id, next, question, ctx)
+            }
             return Ok(());
         };
-        ctx.complete(Done { id, outcome: C::outcome_of(&answer), output: Value::from(format!("{:?}", Some(&answer))) });
+        let outcome = C::outcome_of(&answer);
+        ctx.complete(Done { id, outcome, output: Value::from(format!("{:?}", Some(&answer))) });
+        if let Some(message) = C::message_of(id, &question).filter(|_| outcome == Outcome::Ok) {
+            ctx.emit(Fact::Acked { message });
+        }
         self.client.answered(id, question, answer, ctx);
         self.pause(ctx);
         Ok(())
     }
 
-    fn wake(&mut self, (): (), ctx: &mut Ctx<'_, Self>) -> Result<(), Halt> {
+    fn wake(&mut self, tick: Tick, ctx: &mut Ctx<'_, Self>) -> Result<(), Halt> {
+        if tick == Tick::Return {
+            self.come_back(ctx);
+            return Ok(());
+        }
         if self.skips(next_step(ctx)) {
             self.issued += 1;
         } else if self.has_room(ctx) {
