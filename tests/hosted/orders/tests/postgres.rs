@@ -14,9 +14,12 @@ const DATABASE: &str = r#"
 limits.safety = "6s"
 
 [program.db]
-args = ["-D", "/data", "-h", "*", "-k", "", "--shared_buffers=2MB", "--recovery_init_sync_method=syncfs"]
+env.PATH = "/usr/lib/postgresql/15/bin:/usr/bin"
+# A crash can leave a lock file that PostgreSQL will not replace.
+args = ["-c", "rm -f /data/postmaster.pid; exec postgres -D /data -h '*' -k '' --shared_buffers=2MB"]
 setup = '''
 initdb -D /data -U postgres -A trust --no-sync --wal-segsize 1
+echo 'recovery_init_sync_method = syncfs' >>/data/postgresql.conf
 echo 'host all all all trust' >/data/pg_hba.conf
 echo 'CREATE TABLE shipments (id bigint PRIMARY KEY, item bigint)' | postgres --single -D /data postgres
 '''
@@ -61,7 +64,7 @@ async fn customer() -> Result {
 fn each_order_becomes_one_row() {
     system::system()
         .server("courier", || system::courier::drain_outbox(insert))
-        .executable("db", 1, "/usr/lib/postgresql/15/bin/postgres")
+        .executable("db", 1, "/bin/sh")
         .with(DATABASE)
         .client("customer", customer)
         .faults([FaultKind::ProcessCrash, FaultKind::PowerLoss, FaultKind::Partition])
