@@ -162,10 +162,6 @@ impl Source {
 }
 
 /// A type that a field of a configuration can have.
-#[diagnostic::on_unimplemented(
-    message = "a configuration cannot have a field of the type `{Self}`",
-    note = "use `u32`, `u64`, `usize`, `bool`, `Duration`, `String`, an address, a `Vec` of addresses, or another `config!`"
-)]
 pub trait Given: Sized {
     /// Its value for that process; an error names the field.
     fn given(field: &'static str, source: Source, place: &Place<'_>) -> Result<Self, PlanError>;

@@ -11,9 +11,12 @@
 //! The sender receives at most one reply to a request: late and duplicate ones are dropped. A request may arrive
 //! several times, always with the same [`Call::id`], so answering it must be idempotent.
 
+mod hear;
+
+pub use hear::{Hear, Heard, assert_distinct};
+
 use crate::service::{Ctx, Service, Serving};
 use contract::calls::Retry;
-use contract::message::{self, Description, Refused};
 use contract::plan::Directory;
 use contract::report::{is_story, tag};
 use contract::{Addr, Context, Duration, Message, Payload, ProcessId, Protocol, Time};
@@ -21,6 +24,7 @@ use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::{self, Debug};
+use std::marker::PhantomData;
 
 /// The body of a request. Declare it with [`request!`](crate::request!).
 #[diagnostic::on_unimplemented(
@@ -111,14 +115,14 @@ where
 
 /// A request from another process.
 #[derive(Clone, Debug)]
-pub struct Request<Q: Question> {
+pub struct Request<Q> {
     /// Where the reply goes. It can be kept and answered later.
     pub call: Call<Q>,
     /// The request.
     pub question: Q,
 }
 
-impl<Q: Question> Request<Q> {
+impl<Q> Request<Q> {
     /// What the sender requests.
     pub fn body(&self) -> &Q {
         &self.question
@@ -126,45 +130,55 @@ impl<Q: Question> Request<Q> {
 }
 
 /// The return address of a request: plain data, which the actor can keep as long as it needs.
-pub struct Call<Q: Question> {
+pub struct Call<Q> {
     /// The request's id. A retry has the same id.
     pub id: u64,
     /// The sender.
     pub from: ProcessId,
-    reply_to: Addr<ReplyMessage<Q>>,
+    reply_to: Addr<AnyReply>,
+    request: PhantomData<fn() -> Q>,
 }
 
-impl<Q: Question + Debug> Debug for Call<Q> {
+/// Spares [`Call`] the bound `Q: Question`, with which a missing `request!` is an error wherever the type is named.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+enum AnyReply {}
+contract::message!(AnyReply = "any reply");
+
+fn retyped<A, B: Message>(address: Addr<A>) -> Addr<B> {
+    Directory::known(address.process()).of_child(address.child())
+}
+
+impl<Q> Debug for Call<Q> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let Call { id, from, reply_to } = self;
+        let Call { id, from, reply_to, .. } = self;
         tag(f)?;
         f.debug_struct("Call").field("id", id).field("from", from).field("reply_to", reply_to).finish()
     }
 }
 
 // Derives would require `Q: Copy`, which is not necessary.
-impl<Q: Question> Clone for Call<Q> {
+impl<Q> Clone for Call<Q> {
     fn clone(&self) -> Self {
         *self
     }
 }
-impl<Q: Question> Copy for Call<Q> {}
+impl<Q> Copy for Call<Q> {}
 
 impl<Q: Question> Call<Q> {
     /// Sends the reply. If the request arrives again, it may be answered again.
     #[doc(alias = "respond")]
     pub fn reply<S: Service>(self, reply: Q::Answer, ctx: &mut Ctx<'_, S>) {
-        ctx.send(self.reply_to, ReplyMessage { id: self.id, answer: reply });
+        ctx.send(self.reply_to(), ReplyMessage { id: self.id, answer: reply });
     }
 
     /// Where the reply goes.
     pub fn reply_to(self) -> Addr<ReplyMessage<Q>> {
-        self.reply_to
+        retyped(self.reply_to)
     }
 
     /// Lets a child, or another process of the same node, answer in place of this one.
     pub fn pass_on<S: Service>(self, to: To<Q>, question: Q, ctx: &mut Ctx<'_, S>) {
-        ctx.send(to, RequestMessage { id: self.id, reply_to: self.reply_to, question });
+        ctx.send(to, RequestMessage { id: self.id, reply_to: self.reply_to(), question });
     }
 }
 
@@ -200,189 +214,6 @@ impl<Q: Question> Reply<Q> {
     pub fn body(&self) -> Option<&Q::Answer> {
         self.answer.as_ref()
     }
-}
-
-/// A kind of input that a service can receive: a request, a reply or a plain message.
-pub trait Hear: Sized {
-    /// The message on the wire.
-    type Wire: Message;
-
-    /// Converts a message from the wire; `None` for a reply to no open request.
-    fn hear(wire: Self::Wire, from: ProcessId, asking: &mut OpenRequests) -> Option<Self>;
-
-    /// Converts a request whose deadline has passed, if it is of this kind.
-    fn overdue(overdue: Overdue) -> Result<Self, Overdue> {
-        Err(overdue)
-    }
-}
-
-impl<M: Message> Hear for M {
-    type Wire = M;
-
-    fn hear(wire: M, _: ProcessId, _: &mut OpenRequests) -> Option<M> {
-        Some(wire)
-    }
-}
-
-impl<Q: Question> Hear for Request<Q> {
-    type Wire = RequestMessage<Q>;
-
-    fn hear(
-        RequestMessage { id, reply_to, question }: RequestMessage<Q>,
-        from: ProcessId,
-        _: &mut OpenRequests,
-    ) -> Option<Self> {
-        Some(Request { call: Call { id, from, reply_to }, question })
-    }
-}
-
-impl<Q: Question> Hear for Reply<Q> {
-    type Wire = ReplyMessage<Q>;
-
-    fn hear(ReplyMessage { id, answer }: ReplyMessage<Q>, from: ProcessId, asking: &mut OpenRequests) -> Option<Self> {
-        let open = asking.remove((ReplyMessage::<Q>::PROTOCOL, id))?;
-        Some(Reply { from, ..open.end(id, Some(answer)) })
-    }
-
-    fn overdue(overdue: Overdue) -> Result<Self, Overdue> {
-        if overdue.protocol == ReplyMessage::<Q>::PROTOCOL {
-            Ok(overdue.open.end(overdue.id, None))
-        } else {
-            Err(overdue)
-        }
-    }
-}
-
-/// Everything that a service can receive. Declare it with [`hears!`](crate::hears!).
-pub trait Heard: Debug + Send + Sized + 'static {
-    /// Whether some variant uses `protocol`.
-    fn accepts(protocol: Protocol) -> bool;
-    /// The message of the variant that uses `protocol`.
-    fn describe(protocol: Protocol) -> Option<Description>;
-    /// Decodes a message that arrived as bytes.
-    fn decode(protocol: Protocol, bytes: &[u8]) -> Result<Box<dyn Payload>, Refused>;
-    /// Converts an accepted message into its variant; `None` for a reply to no open request.
-    fn hear(payload: Box<dyn Payload>, from: ProcessId, asking: &mut OpenRequests) -> Option<Self>;
-    /// Converts a request whose deadline has passed into its variant.
-    fn overdue(overdue: Overdue) -> Self;
-}
-
-/// A service that receives only one kind of input needs no enum for it.
-impl<T: Hear + Debug + Send + 'static> Heard for T {
-    fn accepts(protocol: Protocol) -> bool {
-        protocol == T::Wire::PROTOCOL
-    }
-
-    fn describe(protocol: Protocol) -> Option<Description> {
-        (protocol == T::Wire::PROTOCOL).then(Description::of::<T::Wire>)
-    }
-
-    fn decode(protocol: Protocol, bytes: &[u8]) -> Result<Box<dyn Payload>, Refused> {
-        if protocol != T::Wire::PROTOCOL {
-            return Err(Refused::UnknownProtocol(protocol));
-        }
-        Ok(Box::new(message::decode::<T::Wire>(bytes)?))
-    }
-
-    fn hear(payload: Box<dyn Payload>, from: ProcessId, asking: &mut OpenRequests) -> Option<Self> {
-        let wire = payload.into_any().downcast::<T::Wire>().ok()?;
-        <T as Hear>::hear(*wire, from, asking)
-    }
-
-    fn overdue(overdue: Overdue) -> Self {
-        match <T as Hear>::overdue(overdue) {
-            Ok(heard) => heard,
-            Err(overdue) => unreachable!("no variant handles the reply to this request: {overdue:?}"),
-        }
-    }
-}
-
-/// Defines the enum of everything that a service can receive:
-/// `hears! { pub enum Heard { Transfer(Request<Transfer>), Credited(Reply<Credit>), Nudge(Nudge) } }`
-#[macro_export]
-#[doc(alias = "inbox")]
-macro_rules! hears {
-    ($(#[$meta:meta])* $vis:vis enum $name:ident { $($(#[$variant_meta:meta])* $variant:ident($type:ty)),+ $(,)? }) => {
-        $(#[$meta])*
-        #[derive(Clone, Debug)]
-        $vis enum $name { $($(#[$variant_meta])* $variant($type)),+ }
-
-        $(impl From<$type> for $name {
-            fn from(heard: $type) -> Self {
-                $name::$variant(heard)
-            }
-        })+
-
-        const _: () = {
-            let tags = [$(<<$type as $crate::requests::Hear>::Wire as $crate::contract::Message>::PROTOCOL.0),+];
-            let mut a = 0;
-            while a < tags.len() {
-                let mut b = a + 1;
-                while b < tags.len() {
-                    assert!(tags[a] != tags[b], "two protocols of one service have the same tag: rename one");
-                    b += 1;
-                }
-                a += 1;
-            }
-        };
-
-        $crate::hears!(@heard [] $name, $($variant($type)),+);
-    };
-    // With a type parameter, the tags cannot be compared here.
-    ($(#[$meta:meta])* $vis:vis enum $name:ident<$generic:ident: $bound:path> {
-        $($(#[$variant_meta:meta])* $variant:ident($type:ty)),+ $(,)?
-    }) => {
-        $(#[$meta])*
-        #[derive(Clone, Debug)]
-        $vis enum $name<$generic: $bound> { $($(#[$variant_meta])* $variant($type)),+ }
-
-        $(impl<$generic: $bound> From<$type> for $name<$generic> {
-            fn from(heard: $type) -> Self {
-                $name::$variant(heard)
-            }
-        })+
-
-        $crate::hears!(@heard [$generic: $bound] $name, $($variant($type)),+);
-    };
-    (@heard [$($generic:ident: $bound:path)?] $name:ident, $($variant:ident($type:ty)),+) => {
-        impl$(<$generic: $bound>)? $crate::requests::Heard for $name$(<$generic>)? {
-            fn accepts(protocol: $crate::contract::Protocol) -> bool {
-                $(protocol == <<$type as $crate::requests::Hear>::Wire as $crate::contract::Message>::PROTOCOL)||+
-            }
-            fn describe(protocol: $crate::contract::Protocol) -> Option<$crate::contract::message::Description> {
-                None$(.or_else(|| <$type as $crate::requests::Heard>::describe(protocol)))+
-            }
-            fn decode(
-                protocol: $crate::contract::Protocol,
-                bytes: &[u8],
-            ) -> ::core::result::Result<Box<dyn $crate::contract::Payload>, $crate::contract::message::Refused> {
-                $(if protocol == <<$type as $crate::requests::Hear>::Wire as $crate::contract::Message>::PROTOCOL {
-                    return <$type as $crate::requests::Heard>::decode(protocol, bytes);
-                })+
-                Err($crate::contract::message::Refused::UnknownProtocol(protocol))
-            }
-            fn hear(
-                payload: Box<dyn $crate::contract::Payload>,
-                from: $crate::contract::ProcessId,
-                asking: &mut $crate::requests::OpenRequests,
-            ) -> Option<Self> {
-                let protocol = payload.protocol();
-                $(if protocol == <<$type as $crate::requests::Hear>::Wire as $crate::contract::Message>::PROTOCOL {
-                    // Only another build has another type for this protocol, and its payloads arrive as bytes.
-                    let wire = payload.into_any().downcast::<<$type as $crate::requests::Hear>::Wire>().ok()?;
-                    return <$type as $crate::requests::Hear>::hear(*wire, from, asking).map($name::$variant);
-                })+
-                None
-            }
-            fn overdue(overdue: $crate::requests::Overdue) -> Self {
-                $(let overdue = match <$type as $crate::requests::Hear>::overdue(overdue) {
-                    Ok(heard) => return $name::$variant(heard),
-                    Err(overdue) => overdue,
-                };)+
-                unreachable!("no variant handles the reply to this request: {overdue:?}")
-            }
-        }
-    };
 }
 
 /// The open requests of one process.
