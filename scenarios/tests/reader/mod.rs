@@ -30,7 +30,7 @@ use std::{env, fs, thread};
 const POLLS_MAX: usize = 600;
 
 /// The pages of the guide, each with the example that it belongs to. The pages of one example share a folder, in this order.
-pub const CHAPTERS: [(&str, &str); 15] = [
+pub const CHAPTERS: [(&str, &str); 16] = [
     ("readme", "README.md"),
     ("redis", "book/src/guide/quick-start.md"),
     ("redis", "book/src/guide/how-a-run-works.md"),
@@ -39,6 +39,7 @@ pub const CHAPTERS: [(&str, &str); 15] = [
     ("shop", "book/src/guide/tokio.md"),
     ("store", "book/src/guide/stores.md"),
     ("counter", "book/src/guide/actors.md"),
+    ("delivery", "book/src/guide/exactly-once.md"),
     ("counter", "book/src/guide/invariants.md"),
     ("orders", "book/src/guide/faults.md"),
     ("counter", "book/src/guide/failures.md"),

@@ -46,6 +46,11 @@ fn the_counter_example_prints_what_its_pages_show() {
 }
 
 #[test]
+fn the_delivery_example_prints_what_its_pages_show() {
+    follow("delivery");
+}
+
+#[test]
 fn the_front_example_prints_what_its_pages_show() {
     follow("front");
 }
