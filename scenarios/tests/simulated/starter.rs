@@ -159,6 +159,7 @@ fn a_new_project_depends_on_a_copy_unless_a_flag_names_another_source() {
         manifest.map_err(|_| output.status.code())
     };
     assert!(new("copy", &[]).unwrap().contains("stormproof = { path = \"stormproof/sim\", "));
+    assert!(folder.join("copy/stormproof/sim/client/src/lib.rs").exists(), "the guide's front end depends on it");
     // Cargo reads every manifest of the copy, and finds no crate of the framework outside it.
     std::fs::rename(folder.join("copy"), folder.join("moved")).unwrap();
     std::fs::copy(concat!(env!("CARGO_MANIFEST_DIR"), "/../Cargo.lock"), folder.join("moved/Cargo.lock")).unwrap();

@@ -22,10 +22,12 @@ use toml::{Table, Value};
 /// The folder of the crate `stormproof` among [`Framework::files`].
 pub const FACADE_FOLDER: &str = "sim";
 
+const CLIENT: &str = "stormproof-client";
+
 /// What a crate needs to build, apart from its manifest, and its licences.
 const KEPT: [&str; 5] = ["src", "build.rs", "README.md", "LICENSE-APACHE", "LICENSE-MIT"];
 
-/// The crate `stormproof` and the crates that it depends on.
+/// The crate `stormproof` with the crates that it depends on, and `stormproof-client`.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct Framework {
@@ -48,6 +50,8 @@ impl Framework {
             workspace = framework.read_table(root)?;
         }
         let mut open = vec![FACADE.to_owned()];
+        // A project needs it for a front end. Cargo unpacks it only for a program that depends on it.
+        open.extend(layout.source(CLIENT).exists().then(|| CLIENT.to_owned()));
         while let Some(package) = open.pop() {
             let from = layout.source(&package);
             let to = layout::folder(&package);
