@@ -41,6 +41,7 @@
 mod abi;
 mod addresses;
 mod backend;
+mod bytecode;
 mod cell;
 mod leftovers;
 #[allow(unsafe_code, reason = "it erases the lifetime of a reference")]

@@ -1,5 +1,6 @@
 //! The files of this machine that the executables of a node can read.
 
+use crate::bytecode::{self, Compiled};
 use crate::leftovers::Leftovers;
 use crate::shortage;
 use scenario::{Aspect, PROJECT, hash_file};
@@ -37,6 +38,8 @@ pub(crate) enum Mounted {
 pub(crate) struct HostFile {
     pub source: PathBuf,
     pub metadata: Metadata,
+    /// What the node sees in place of the contents of `source`.
+    pub compiled: Option<Compiled>,
 }
 
 impl Mounts {
@@ -128,7 +131,8 @@ impl Mounts {
     fn examine(&self, path: &str, source: PathBuf) -> Option<Mounted> {
         Aspect::Entry.note(&source);
         let Some(mut metadata) = source.symlink_metadata().ok().filter(|_| self.old_database(path).is_none()) else {
-            return self.leads(path).next().map(|_| Mounted::Directory);
+            let is_directory = self.leads(path).next().is_some() || bytecode::is_folder(&source);
+            return if is_directory { Some(Mounted::Directory) } else { self.bytecode(path) };
         };
         if metadata.is_symlink() {
             let target = source.read_link().ok()?.to_str()?.to_owned();
@@ -144,7 +148,15 @@ impl Mounts {
         if metadata.is_dir() {
             return Some(Mounted::Directory);
         }
-        metadata.is_file().then(|| Mounted::File(Arc::new(HostFile { source, metadata })))
+        metadata.is_file().then(|| Mounted::File(Arc::new(HostFile { source, metadata, compiled: None })))
+    }
+
+    /// The bytecode for a module of a virtualenv, at a path that this machine lacks. No listing shows it.
+    fn bytecode(&self, path: &str) -> Option<Mounted> {
+        let (module, tag) = bytecode::source_of(path)?;
+        let Mounted::File(file) = self.examine(&module, self.source(&module)?)? else { return None };
+        let compiled = Some(bytecode::compile(&file, module, tag)?);
+        Some(Mounted::File(Arc::new(HostFile { compiled, ..Arc::into_inner(file)? })))
     }
 
     /// The entries of a directory, in any order.
@@ -174,7 +186,12 @@ fn followed(path: &str, target: &str) -> String {
 }
 
 impl HostFile {
-    /// A hash of its contents. Each version of a file is read once in a sweep.
+    /// Its size on a node.
+    pub fn len(&self) -> u64 {
+        self.compiled.as_ref().map_or(self.metadata.len(), Compiled::len)
+    }
+
+    /// A hash of the contents of `source`. Each version of a file is read once in a sweep.
     pub fn hash(&self) -> io::Result<u64> {
         static HASHES: Mutex<BTreeMap<[u64; 5], u64>> = Mutex::new(BTreeMap::new());
         let it = &self.metadata;

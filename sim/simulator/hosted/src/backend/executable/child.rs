@@ -35,7 +35,6 @@ const HANDLER: usize = 0x100;
 const WORD: usize = size_of::<usize>();
 // From linux/prctl.h, asm/prctl.h, asm/signal.h and asm/hwcap2.h.
 const SET_SYSCALL_USER_DISPATCH: usize = 59;
-const ARCH_SET_CPUID: usize = 0x1012;
 const SA_RESTORER: i32 = 0x0400_0000;
 const HWCAP2_FSGSBASE: u64 = 2;
 pub const NO_CHILD: &str = "cannot start a child process: use fewer `--jobs`, raise `ulimit -u` and `ulimit -Hn`, \
@@ -173,8 +172,6 @@ pub(super) enum Measure {
 pub(super) struct Child {
     id: u32,
     pub memory: ProcessMemory,
-    /// Whether `CPUID` faults in the child, which not every processor supports.
-    pub traps_cpuid: bool,
     orders: PipeWriter,
     answers: PipeReader,
     shared: Arc<Shared>,
@@ -249,8 +246,7 @@ impl Child {
         command.arg0("stormproof-node").env_clear().process_group(0).stdin(its_orders).stdout(its_answers).stderr(file);
         let id = command.spawn()?.id();
         drop(command);
-        let mut child =
-            Child { id, memory: ProcessMemory::of_child(id), traps_cpuid: false, orders, answers, shared, counted: 0 };
+        let mut child = Child { id, memory: ProcessMemory::of_child(id), orders, answers, shared, counted: 0 };
         child.install_handler()?;
         Ok(child)
     }
@@ -265,12 +261,10 @@ impl Child {
         calls.add(call(SYS_setrlimit, [RLIMIT_CORE as usize, zeros]));
         calls.add(call(SYS_sigaltstack, [stack]));
         calls.add(call(SYS_rt_sigprocmask, [SIG_SETMASK as usize, zeros, 0, WORD]));
-        calls.add(call(SYS_prctl, [PR_SET_TSC as usize, PR_TSC_SIGSEGV as usize]));
         for signal in [SIGSYS, SIGSEGV, SIGBUS, SIGILL, SIGFPE, SIGTRAP, SIGPROF] {
             calls.add(call(SYS_rt_sigaction, [signal as usize, action, 0, WORD]));
         }
         self.make(&calls)?;
-        self.traps_cpuid = self.make_one(call(SYS_arch_prctl, [ARCH_SET_CPUID, 0])).is_ok();
         // From now on the stub is always in its handler, where signals are blocked.
         self.exchange(0);
         Ok(self.trap_calls()?)
@@ -315,15 +309,7 @@ impl Child {
         drop(its_answers);
         let id = forked? as u32;
         let shared = Arc::clone(&self.shared);
-        let mut copy = Child {
-            id,
-            memory: ProcessMemory::of_child(id),
-            traps_cpuid: self.traps_cpuid,
-            orders,
-            answers,
-            shared,
-            counted: 0,
-        };
+        let mut copy = Child { id, memory: ProcessMemory::of_child(id), orders, answers, shared, counted: 0 };
         copy.trap_calls()?;
         Ok(copy)
     }

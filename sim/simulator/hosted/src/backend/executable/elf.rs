@@ -137,7 +137,7 @@ pub fn fuzz_executable(bytes: &[u8]) {
     if let Ok(Format::Elf(elf)) = parse(bytes.len(), &|offset, len| Some(bytes.get(offset..)?.get(..len)?.to_vec())) {
         assert!(elf.segments.iter().all(|segment| segment.file.is_empty() || segment.file.end <= bytes.len()));
     }
-    assert!(super::patches::in_code(bytes).iter().all(|at| *at < bytes.len()));
+    assert!(super::patches::in_code(bytes).iter().all(|site| site.offset < bytes.len()));
 }
 
 #[cfg(test)]

@@ -37,7 +37,6 @@ pub(super) struct Histories(Mutex<Option<Arc<History>>>);
 
 struct History {
     root: Arc<Checkpoint>,
-    traps_cpuid: bool,
     tree: Mutex<Tree>,
 }
 
@@ -112,7 +111,6 @@ impl History {
     fn new() -> io::Result<History> {
         let child = Child::spawn()?;
         Ok(History {
-            traps_cpuid: child.traps_cpuid,
             root: Arc::new(Checkpoint { context: child.context(), child: Mutex::new(child) }),
             tree: Mutex::new(Tree { nodes: vec![Node::default()], bytes: 0, checkpoints: BTreeMap::new(), clock: 0 }),
         })
@@ -172,10 +170,6 @@ impl Tree {
 impl Cursor {
     pub fn context(&self) -> &Context {
         &self.context
-    }
-
-    pub fn traps_cpuid(&self) -> bool {
-        self.history.traps_cpuid
     }
 
     /// Moves on by the first step from here for which `answer` returns something. `child` moves along.

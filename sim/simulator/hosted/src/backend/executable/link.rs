@@ -18,8 +18,6 @@ use std::sync::{Arc, Mutex, MutexGuard, TryLockError};
 
 pub(super) struct Link {
     pub memory: Remote,
-    /// Whether `CPUID` faults in the child, which not every processor supports.
-    pub traps_cpuid: bool,
     state: Arc<Mutex<State>>,
 }
 
@@ -42,24 +40,24 @@ impl Link {
     pub fn spawn(checkpoints: &Checkpoints) -> io::Result<(Link, Context)> {
         if let Some(histories) = checkpoint_store::<Histories>(checkpoints) {
             let cursor = histories.start()?;
-            let (traps_cpuid, context) = (cursor.traps_cpuid(), cursor.context().clone());
-            return Ok((Link::new(None, Some(cursor), traps_cpuid), context));
+            let context = cursor.context().clone();
+            return Ok((Link::new(None, Some(cursor)), context));
         }
         let child = Child::spawn()?;
-        let (traps_cpuid, context) = (child.traps_cpuid, child.context());
-        Ok((Link::new(Some(child), None, traps_cpuid), context))
+        let context = child.context();
+        Ok((Link::new(Some(child), None), context))
     }
 
-    fn new(child: Option<Child>, cursor: Option<Cursor>, traps_cpuid: bool) -> Link {
+    fn new(child: Option<Child>, cursor: Option<Cursor>) -> Link {
         let state = Arc::new(Mutex::new(State { child, cursor, running: None }));
-        Link { memory: Remote::new(state.clone()), traps_cpuid, state }
+        Link { memory: Remote::new(state.clone()), state }
     }
 
     /// A fork has the same past as its parent, and so continues from the same place.
     pub fn fork(&mut self) -> io::Result<Link> {
         let mut state = self.state();
         let child = state.child.as_mut().map(Child::fork).transpose()?;
-        Ok(Link::new(child, state.cursor.clone(), self.traps_cpuid))
+        Ok(Link::new(child, state.cursor.clone()))
     }
 
     /// From now on the child depends on more than its orders, or a copy of it would differ from it.

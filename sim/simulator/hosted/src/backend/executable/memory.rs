@@ -103,6 +103,9 @@ impl Space {
 
     fn protect(&mut self, range: &Range<usize>, protection: i32) -> Result<usize, Errno> {
         self.check_room(range)?;
+        if protection & libc::PROT_EXEC != 0 {
+            self.trap_generated_code()?;
+        }
         for (start, part) in self.layout.whole(range)? {
             if protection & PROT_WRITE != 0 && part.shared().is_some_and(|file| !file.view.may_write) {
                 return Err(Errno(EACCES));

@@ -318,20 +318,17 @@ impl Node {
 
     fn take_fault(&mut self, thread: &mut Thread, cause: Cause) -> bool {
         let instruction = forbidden_instruction(&self.spaces[&thread.space], &thread.context, cause);
-        let counter_len = match instruction {
-            [0x0f, 0x31, ..] => 2,
-            [0x0f, 0x01, 0xf9, ..] => {
-                thread.context[REG_RCX] = 0;
-                3
+        let Some(counter_len) = patches::trapped_counter(instruction) else {
+            match self.os.take_fault(cause.signal) {
+                Some(delivery) => self.enter_handler(thread, &delivery, cause.words()),
+                None => self.crash(cause),
             }
-            _ => {
-                match self.os.take_fault(cause.signal) {
-                    Some(delivery) => self.enter_handler(thread, &delivery, cause.words()),
-                    None => self.crash(cause),
-                }
-                return true;
-            }
+            return true;
         };
+        if counter_len == 3 {
+            // `RDTSCP` also names the core.
+            thread.context[REG_RCX] = 0;
+        }
         let next = self.os.attempt(&mut Call::new(private::COUNTER), &Syscall::Other);
         if let Next::Return(counter) | Next::Yield(counter) = next {
             thread.context[REG_RAX] = counter as u32 as usize;

@@ -1,8 +1,11 @@
-//! Finds the `CPUID` instructions of a file, so that traps can replace them where the processor cannot trap them itself.
-//! It also finds `RDRAND` and `RDSEED`, which no processor traps, and which some programs execute without asking.
+//! Finds the instructions of a file whose real results would keep a run from repeating, so that traps can replace them:
+//! `RDTSC`, `RDTSCP`, `CPUID`, `RDRAND` and `RDSEED`.
 //!
-//! A real answer names the core and offers `RDRAND`, so a run would not repeat. Go and hand-written assembly have no
-//! table of functions that tells code from data. So the instruction must lie in a long run of valid ones.
+//! The processor can trap some of them itself, but Linux then switches that on and off at each hand-over, which in a virtual
+//! machine costs more than the rest of a system call.
+//!
+//! Go and hand-written assembly have no table of functions that tells code from data. So the instruction must lie in a long
+//! run of valid ones.
 
 #![allow(clippy::disallowed_types, reason = "it reads real files")]
 
@@ -18,6 +21,10 @@ use std::path::Path;
 use std::sync::{Arc, Mutex, PoisonError};
 
 const CPUID: [u8; 2] = [0x0f, 0xa2];
+/// `RDTSC` becomes `RDMSR`, and `RDTSCP` becomes `SWAPGS`. Both fault, and no program has them, whereas `HLT` followed by
+/// the rest of `RDTSC` is how musl aborts.
+const TRAPPED_RDTSC: u8 = 0x32;
+const TRAPPED_RDTSCP: u8 = 0xf8;
 /// Decoding starts this many bytes early, because it takes a few instructions to fall into step with the code.
 const LEAD: usize = 1024;
 /// About one in ten random instructions is invalid, so a table of constants has no such run.
@@ -30,14 +37,15 @@ struct Version {
     changed: [i64; 2],
 }
 
-/// The place of an opcode's first byte in a file.
-#[derive(Clone, Copy)]
+/// The byte that turns an instruction into a trap, and its place in a file.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) struct Site {
     pub offset: usize,
-    pub is_cpuid: bool,
+    pub byte: u8,
 }
 
-/// Returns the sites of a file's instructions. They are cached only for a file that `lasts`.
+/// Returns the sites of a file's instructions, or `None` if it does not say where its code is. They are cached only for a
+/// file that `lasts`.
 pub(super) fn of(path: &Path, lasts: bool) -> Option<Arc<[Site]>> {
     static KNOWN: Mutex<BTreeMap<Version, Option<Arc<[Site]>>>> = Mutex::new(BTreeMap::new());
     let file = File::open(path).ok()?;
@@ -52,21 +60,38 @@ pub(super) fn of(path: &Path, lasts: bool) -> Option<Arc<[Site]>> {
 fn in_file(file: File) -> Option<Arc<[Site]>> {
     let file = &ReadCache::new(file);
     let mut sites = Vec::new();
+    let mut has_code = false;
     for section in FileHeader64::<LE>::parse(file).ok()?.section_headers(LE, file).ok()? {
         if section.sh_flags(LE).0 & elf::SHF_EXECINSTR.0 != 0 {
             let start = section.sh_offset(LE) as usize;
             let code = section.data(LE, file).ok()?;
-            let site = |at: usize| Site { offset: start + at, is_cpuid: code[at..].starts_with(&CPUID) };
-            sites.extend(in_code(code).into_iter().map(site));
+            sites.extend(in_code(code).into_iter().map(|site| Site { offset: start + site.offset, ..site }));
+            has_code = true;
         }
     }
-    Some(sites.into())
+    has_code.then(|| sites.into())
 }
 
-pub(super) fn in_code(bytes: &[u8]) -> Vec<usize> {
-    let mut found = x86::find_opcodes(bytes);
-    found.retain(|at| bytes[*at..].starts_with(&CPUID) && is_instruction(bytes, *at) || is_random(bytes, *at));
-    found
+pub(super) fn in_code(bytes: &[u8]) -> Vec<Site> {
+    let site = |at: usize| {
+        let (offset, byte) = match bytes[at..] {
+            [0x0f, 0x31, ..] => (at + 1, TRAPPED_RDTSC),
+            [0x0f, 0x01, 0xf9, ..] => (at + 2, TRAPPED_RDTSCP),
+            _ if bytes[at..].starts_with(&CPUID) => (at, x86::TRAP),
+            _ => return is_random(bytes, at).then_some(Site { offset: at, byte: x86::TRAP }),
+        };
+        is_instruction(bytes, at).then_some(Site { offset, byte })
+    };
+    x86::find_opcodes(bytes).into_iter().filter_map(site).collect()
+}
+
+/// The length of the instruction that begins with these bytes, if it is a trapped `RDTSC` (2) or `RDTSCP` (3).
+pub(super) fn trapped_counter(bytes: [u8; 5]) -> Option<usize> {
+    match bytes {
+        [0x0f, 0x31 | TRAPPED_RDTSC, ..] => Some(2),
+        [0x0f, 0x01, 0xf9 | TRAPPED_RDTSCP, ..] => Some(3),
+        _ => None,
+    }
 }
 
 /// Whether the opcode at `at` is that of `RDRAND` or `RDSEED`, which have up to two prefixes.
@@ -108,18 +133,20 @@ fn is_instruction(bytes: &[u8], wanted: usize) -> bool {
 
 #[cfg(test)]
 mod tests {
-    use super::{CPUID, in_code};
+    use super::{CPUID, Site, TRAPPED_RDTSC, in_code, x86};
     use crate::outside::Random;
 
     #[test]
     fn an_instruction_is_found_but_no_operand_and_no_constant() {
         // mov eax, 0xa20f; cpuid; ret
-        assert_eq!(in_code(&[0xb8, 0x0f, 0xa2, 0, 0, 0x0f, 0xa2, 0xc3]), [5]);
+        assert_eq!(in_code(&[0xb8, 0x0f, 0xa2, 0, 0, 0x0f, 0xa2, 0xc3]), [Site { offset: 5, byte: x86::TRAP }]);
+        // mov eax, 0x310f; rdtsc; ret
+        assert_eq!(in_code(&[0xb8, 0x0f, 0x31, 0, 0, 0x0f, 0x31, 0xc3]), [Site { offset: 6, byte: TRAPPED_RDTSC }]);
         let mut random = Random(1);
         let mut table: Vec<u8> = (0..101_000).map(|_| random.bits() as u8).collect();
         for at in (0..100_000).step_by(100) {
-            table[at..at + 2].copy_from_slice(&CPUID);
+            table[at..at + 2].copy_from_slice(if at % 200 == 0 { &CPUID } else { &[0x0f, 0x31] });
         }
-        assert_eq!(in_code(&table), [0; 0]);
+        assert_eq!(in_code(&table), []);
     }
 }

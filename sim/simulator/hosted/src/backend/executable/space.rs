@@ -5,12 +5,11 @@
 use super::child::{Calls, NO_CHILD, STUB, call, check_machine, path_of};
 use super::context::Context;
 use super::link::Link;
-use super::patches;
+use super::patches::{self, Site};
 use super::stack::CodeMap;
 use crate::abi::{Errno, MAPPINGS_MAX, PAGE};
 use crate::backend::layout::{Backing, Layout, Mapping, merge};
 use crate::backend::region::WRITABLE;
-use crate::backend::x86::TRAP;
 use crate::linux::mapped::Extent;
 use crate::linux::robust::Place;
 use crate::shortage::Needed;
@@ -27,6 +26,8 @@ pub const USABLE: Range<usize> = 0x1_0000..STUB;
 pub const HEAP_START: usize = 0x1800_0000_0000;
 /// Each dirty range splits a real mapping, so above this count a whole mapping becomes dirty.
 const DIRTY_MAX: usize = 4096;
+/// From asm/prctl.h.
+const ARCH_SET_CPUID: usize = 0x1012;
 
 /// What a new mapping shows.
 pub(super) enum Source<'s> {
@@ -65,6 +66,7 @@ pub(super) struct Space {
     shared_memory: Layout,
     attachments: Vec<Attachment>,
     dirty: Vec<Range<usize>>,
+    has_processor_traps: bool,
 }
 
 impl Space {
@@ -80,6 +82,7 @@ impl Space {
             shared_memory: Layout::default(),
             attachments: Vec::new(),
             dirty: Vec::new(),
+            has_processor_traps: false,
         };
         (space, context)
     }
@@ -94,6 +97,7 @@ impl Space {
             shared_memory: self.shared_memory.clone(),
             attachments: self.attachments.clone(),
             dirty: Vec::new(),
+            has_processor_traps: self.has_processor_traps,
         }
     }
 
@@ -144,39 +148,48 @@ impl Space {
         if let Source::Segment { id, .. } = *source {
             self.attachments.push(Attachment { id, range: range.clone() });
         }
-        match *source {
-            Source::SharedZeros | Source::Segment { .. } => self.shared_memory.insert(range.start, mapping.clone()),
-            Source::Real { path, offset, lasts } if protection & libc::PROT_EXEC != 0 => {
-                if lasts {
-                    Arc::make_mut(&mut self.code).add(range.clone(), path, offset);
-                }
-                if let Some(sites) = patches::of(path, lasts) {
-                    let needed = sites.iter().filter(|site| !site.is_cpuid || !self.link.traps_cpuid);
-                    let sites: Vec<usize> = needed.map(|site| site.offset).collect();
-                    self.set_traps(&range, protection, offset, &sites)?;
-                }
-            }
-            _ => {}
+        if matches!(source, Source::SharedZeros | Source::Segment { .. }) {
+            self.shared_memory.insert(range.start, mapping.clone());
+        }
+        if protection & libc::PROT_EXEC != 0 {
+            self.add_code(&range, protection, source)?;
         }
         self.layout.replace(range.start, mapping);
         Ok(range.start)
     }
 
-    /// Changes a private mapping of a file. `offset` and `sites` are positions in that file.
-    fn set_traps(
-        &mut self,
-        range: &Range<usize>,
-        protection: i32,
-        offset: usize,
-        sites: &[usize],
-    ) -> Result<(), Errno> {
+    /// Makes sure that a new executable mapping cannot ask the real processor.
+    fn add_code(&mut self, range: &Range<usize>, protection: i32, source: &Source<'_>) -> Result<(), Errno> {
+        let Source::Real { path, offset, lasts } = *source else { return self.trap_generated_code() };
+        if lasts {
+            Arc::make_mut(&mut self.code).add(range.clone(), path, offset);
+        }
+        let sites = patches::of(path, lasts);
+        if sites.is_none() || protection & libc::PROT_WRITE != 0 {
+            self.trap_generated_code()?;
+        }
+        self.set_traps(range, protection, offset, &sites.unwrap_or_default())
+    }
+
+    /// Lets the processor trap `RDTSC` and `CPUID` from now on, for code that was not [patched](patches). Forks inherit that.
+    pub fn trap_generated_code(&mut self) -> Result<(), Errno> {
+        if !std::mem::replace(&mut self.has_processor_traps, true) {
+            self.link.make([call(libc::SYS_prctl, [libc::PR_SET_TSC as usize, libc::PR_TSC_SIGSEGV as usize])])?;
+            // Many AMD processors cannot trap `CPUID`.
+            let _ = self.link.make([call(libc::SYS_arch_prctl, [ARCH_SET_CPUID, 0])]);
+        }
+        Ok(())
+    }
+
+    /// Changes a private mapping of a file, which begins at `offset` in that file.
+    fn set_traps(&mut self, range: &Range<usize>, protection: i32, offset: usize, sites: &[Site]) -> Result<(), Errno> {
         if sites.is_empty() {
             return Ok(());
         }
         let protect = |protection: i32| [call(SYS_mprotect, [range.start, range.len(), protection as usize])];
         self.link.make(protect(WRITABLE))?;
-        for site in sites.iter().filter(|site| (offset..offset + range.len()).contains(site)) {
-            self.link.memory.write(range.start + (site - offset), &[TRAP])?;
+        for site in sites.iter().filter(|site| (offset..offset + range.len()).contains(&site.offset)) {
+            self.link.memory.write(range.start + (site.offset - offset), &[site.byte])?;
         }
         self.link.make(protect(protection)).map(drop)
     }

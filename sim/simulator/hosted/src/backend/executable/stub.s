@@ -183,9 +183,14 @@
     mov r8d, {WALL}
     test edi, edi                   // CLOCK_REALTIME
     jz .Lknown_clock
+    cmp edi, 5                      // CLOCK_REALTIME_COARSE
+    je .Lknown_clock
     mov r8d, {MONOTONIC}
     cmp edi, 1                      // CLOCK_MONOTONIC
-    jne .Ltrap
+    je .Lknown_clock
+    lea ecx, [rdi - 4]              // CLOCK_MONOTONIC_RAW, CLOCK_MONOTONIC_COARSE and CLOCK_BOOTTIME
+    cmp ecx, 3
+    ja .Ltrap
 .Lknown_clock:
     stub_read_clock
     mov [rsi], rax

@@ -41,13 +41,9 @@ impl Os {
         *self.files.inodes.known.entry(inode).or_insert(attributes)
     }
 
-    /// Python uses its compiled modules only if they have the time of their source. Without any, that time must not
-    /// reach the program, because it differs between two checkouts.
     fn source_time(&self, inode: u64) -> Option<Duration> {
         let Provided::Mounted(file) = self.provided_inode(inode)? else { return None };
-        let is_compiled =
-            file.source.extension() == Some("py".as_ref()) && file.source.with_file_name("__pycache__").exists();
-        is_compiled.then(|| Duration::from_secs(file.metadata.mtime().max(0) as u64))
+        crate::bytecode::source_time(&file).map(Duration::from_secs)
     }
 
     /// What a program has set, or else what a mounted file has on this machine.

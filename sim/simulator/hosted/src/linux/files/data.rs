@@ -196,7 +196,7 @@ impl Os {
         let open = &self.files[id];
         Ok(match open.kind {
             Kind::Regular { file, .. } => self.outside.len(file)?,
-            Kind::Mounted(ref file) => file.metadata.len(),
+            Kind::Mounted(ref file) => file.len(),
             Kind::Path { is_directory: false } | Kind::Provided(_) if !open.location.is_removed => {
                 let path = open.location.path.clone();
                 self.stat_path(&path)?.len

@@ -32,6 +32,11 @@ fn unreadable(error: &std::io::Error) -> Stop {
 }
 
 pub(super) fn read(file: &HostFile, offset: u64, into: Sink<'_>) -> Reply {
+    if let Some(compiled) = &file.compiled {
+        let bytes = compiled.bytes();
+        let rest = bytes.get(offset as usize..).unwrap_or_default();
+        return Ok(into.scatter(0, &rest[..rest.len().min(into.len())])?);
+    }
     let mut bytes = vec![0; into.len().min(file.metadata.len().saturating_sub(offset) as usize)];
     if !bytes.is_empty() {
         // It is not kept open, because all nodes share the simulator's limit on descriptors.
@@ -47,7 +52,8 @@ impl Os {
         let Some(Provided::Mounted(file)) = self.provided_inode(inode) else { return Ok(Kind::Provided(Vec::new())) };
         if !self.files.inputs.contains(&inode) {
             let hash = file.hash().map_err(|error| unreadable(&error))?;
-            let path = format!("/{}", self.provided_path(inode).unwrap_or_default());
+            let source = file.compiled.as_ref().map(|compiled| compiled.source.as_str());
+            let path = format!("/{}", source.or(self.provided_path(inode)).unwrap_or_default());
             self.outside.mark(scenario::host_files::mark(&path, hash));
             self.files.inputs.insert(inode);
         }
@@ -57,7 +63,7 @@ impl Os {
     /// The file of this machine that a descriptor is open for.
     pub fn mounted_file(&self, descriptor: i32) -> Option<Arc<HostFile>> {
         match &self.files[self.file_at(descriptor, libc::EBADF).ok()?.id].kind {
-            Kind::Mounted(file) => Some(Arc::clone(file)),
+            Kind::Mounted(file) if file.compiled.is_none() => Some(Arc::clone(file)),
             _ => None,
         }
     }

@@ -128,7 +128,7 @@ impl Os {
         let provided = self.provided(path)?;
         let inode = self.files.layer.number(path);
         let len = match &provided {
-            Provided::Mounted(file) => file.metadata.len(),
+            Provided::Mounted(file) => file.len(),
             Provided::File(bytes) if !path.starts_with("proc/") => bytes.len() as u64,
             _ => 0,
         };

@@ -280,6 +280,44 @@ static void inputs(void) {
     _exit(0);
 }
 
+// The simulated counter runs at 2 GHz, so a second of sleep tells it from the real one.
+static void expect_simulated(unsigned long long (*counter)(void)) {
+    unsigned long long before = counter();
+    sleep(1);
+    assert((counter() - before) / 100000000 == 20);
+}
+
+static unsigned long long read_counter(void) { return __builtin_ia32_rdtsc(); }
+static unsigned long long read_counter_and_core(void) { return __builtin_ia32_rdtscp(&(unsigned){0}); }
+
+static void loaded_code(void) {
+    expect_simulated(read_counter);
+    expect_simulated(read_counter_and_core);
+}
+
+static void generated_code(void) {
+    int later = strcmp(arguments[2], "mprotect") == 0 ? PROT_EXEC : 0;
+    char *code = mmap(NULL, 4096, (PROT_READ | PROT_WRITE | PROT_EXEC) & ~later, MAP_PRIVATE | MAP_ANONYMOUS, -1, 0);
+    // rdtsc; shl rdx, 32; or rax, rdx; ret
+    memcpy(code, "\x0f\x31\x48\xc1\xe2\x20\x48\x09\xd0\xc3", 10);
+    if (later) mprotect(code, 4096, PROT_READ | PROT_EXEC);
+    int status, child = fork();
+    expect_simulated((void *)code);
+    assert(child == 0 || (wait(&status) == child && status == 0));
+}
+
+static void clocks(void) {
+    for (int clock = CLOCK_MONOTONIC_RAW; clock <= CLOCK_BOOTTIME; clock++) {
+        struct timespec quick, slow;
+        assert(clock_gettime(clock, &quick) == 0 && syscall(SYS_clock_gettime, clock, &slow) == 0);
+        assert(quick.tv_sec == slow.tv_sec);
+        // A system call would return `EFAULT`.
+        int status;
+        if (fork() == 0) signal(SIGSEGV, _exit), _exit(clock_gettime(clock, (void *)8));
+        assert(wait(&status) > 0 && WEXITSTATUS(status) == SIGSEGV);
+    }
+}
+
 static void overwrite(void) {
     assert(open("/data/file", O_RDWR | O_CREAT, 0600) == -1 && unlink("/data/file") == -1 && truncate("/data/file", 0) == -1);
     int file = open("/data/file", O_RDONLY);
@@ -315,6 +353,7 @@ int main(int count, char **given) {
 #define TEST(name) if (strcmp(given[1], #name) == 0) return name(), 0;
     TEST(processes) TEST(inherited) TEST(programs) TEST(signals) TEST(sharing) TEST(threads) TEST(race) TEST(inputs)
     TEST(overwrite) TEST(crash) TEST(bad_line) TEST(printing) TEST(leaking) TEST(computing) TEST(forking)
-    TEST(segments) TEST(ownership) TEST(kept) TEST(senders) TEST(workers)
+    TEST(segments) TEST(ownership) TEST(kept) TEST(senders) TEST(workers) TEST(loaded_code) TEST(generated_code)
+    TEST(clocks)
     return 2;
 }

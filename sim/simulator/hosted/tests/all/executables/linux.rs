@@ -51,6 +51,31 @@ fn clocks_addresses_and_random_numbers_follow_from_the_seed() {
 }
 
 #[test]
+fn the_time_stamp_counter_is_simulated_in_loaded_and_in_generated_code() {
+    let headless = tempfile::tempdir_in(env!("CARGO_TARGET_TMPDIR")).unwrap();
+    let headless = headless.path().join("program");
+    fs::copy(&*STATIC, &headless).unwrap();
+    let mut bytes = fs::read(&headless).unwrap();
+    // Without `e_shoff` and `e_shnum`, nothing says where the code is.
+    bytes[0x28..0x30].fill(0);
+    bytes[0x3c..0x40].fill(0);
+    fs::write(&headless, bytes).unwrap();
+    for (program, args) in [
+        (&*DYNAMIC, &["loaded_code"][..]),
+        (&headless, &["loaded_code"]),
+        (&*DYNAMIC, &["generated_code", "mmap"]),
+        (&*DYNAMIC, &["generated_code", "mprotect"]),
+    ] {
+        assert_eq!(ended(&client(program, args), 1).end, End::Converged, "{program:?} {args:?}");
+    }
+}
+
+#[test]
+fn the_coarse_clocks_agree_with_the_system_call_and_need_none() {
+    assert_eq!(ended(&client(&DYNAMIC, &["clocks"]), 1).end, End::Converged);
+}
+
+#[test]
 fn a_race_between_two_calls_is_found_and_repeats() {
     let sim = client(&STATIC, &["race"]);
     let is_lost = |seed: &u64| matches!(ended(&sim, *seed).end, End::Panicked(it) if it.message.contains("== 2000"));

@@ -2,6 +2,7 @@
 
 mod applications;
 mod assertions;
+mod bytecode;
 mod checkpoints;
 mod costs;
 mod gaps;

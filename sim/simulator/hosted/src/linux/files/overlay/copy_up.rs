@@ -72,7 +72,10 @@ impl Os {
             let what = format!("changing /{path}, which has over {} MiB,", COPY_BYTES_MAX >> 20);
             return exceed(what, "move it out of the project");
         }
-        let bytes = std::fs::read(&original.source).inspect_err(crate::shortage::check).or(errno(libc::EIO))?;
+        let bytes = match &original.compiled {
+            Some(compiled) => compiled.bytes(),
+            None => std::fs::read(&original.source).inspect_err(crate::shortage::check).or(errno(libc::EIO))?,
+        };
         self.copy_up_name(path)?;
         self.with_timing(DiskTiming::Hidden, |os| {
             let mut disk = Disk::new(&mut os.outside);
