@@ -118,7 +118,10 @@ impl Mounts {
 
     /// `path` has no links but its last name. Devices, pipes and sockets do not show.
     pub fn look_up(&self, path: &str) -> Option<Mounted> {
-        if self.target(path).is_none() {
+        // Servers poll these files, and nothing is mounted there as a rule.
+        if path.starts_with("proc/") && !self.sources.keys().any(|target| target.starts_with("proc")) {
+            return None;
+        } else if self.target(path).is_none() {
             return (EMPTY.contains(&path) || self.leads(path).next().is_some()).then_some(Mounted::Directory);
         }
         let mut known = self.known.lock().unwrap_or_else(PoisonError::into_inner);

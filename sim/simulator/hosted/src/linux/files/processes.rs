@@ -30,7 +30,9 @@ impl Os {
             } else if name.parse() == Ok(process.id) {
                 let main = self.threads.of(process.id).min_by_key(|it| self.threads[*it].number != process.id);
                 tree.graft(&directory, self.task_files(process, main, process.id, wanted));
-                tree.graft(&directory, self.process_files(process, wanted, entry));
+                if wanted != "stat" {
+                    tree.graft(&directory, self.process_files(process, wanted, entry));
+                }
             }
         }
     }
@@ -90,6 +92,14 @@ impl Os {
         let started = (self.monotonic() - self.outside.now.since(self.files.first_read.unwrap_or(self.outside.now)))
             .as_millis()
             / 10;
+        let identity = format!("{number} ({name}) {letter} {parent} {group} {session} 0 -1");
+        let sizes =
+            format!("{} {niceness} {threads} 0 {started} {VIRTUAL_BYTES} {resident} {}", 20 + niceness, u64::MAX);
+        tree.line("stat", format_args!("{identity}{} {sizes}{}", " 0".repeat(9), " 0".repeat(27)));
+        // Redis reads it ten times a second.
+        if wanted == "stat" {
+            return tree;
+        }
         tree.link("exe", &command.path);
         // glibc finds the main thread's stack here.
         if let Some(stack) = &self.setup.capabilities.main_stack {
@@ -102,10 +112,6 @@ impl Os {
         }
         tree.line("comm", &name);
         tree.line("mounts", self.root_mount());
-        let identity = format!("{number} ({name}) {letter} {parent} {group} {session} 0 -1");
-        let sizes =
-            format!("{} {niceness} {threads} 0 {started} {VIRTUAL_BYTES} {resident} {}", 20 + niceness, u64::MAX);
-        tree.line("stat", format!("{identity}{} {sizes}{}", " 0".repeat(9), " 0".repeat(27)));
         tree.line("statm", format!("{} {resident} 0 0 0 {resident} 0", VIRTUAL_BYTES / PAGE));
         if tree.0.contains_key(wanted) {
             return tree;
