@@ -54,8 +54,11 @@ impl Compiled {
 /// the program, because it differs between two checkouts.
 pub(crate) fn source_time(file: &HostFile) -> Option<u64> {
     if file.source.extension() != Some("py".as_ref()) {
-        None
-    } else if file.source.with_file_name(FOLDER).exists() {
+        return None;
+    }
+    let folder = file.source.with_file_name(FOLDER);
+    Aspect::Entry.note(&folder);
+    if folder.exists() {
         Some(file.metadata.mtime().max(0) as u64)
     } else {
         virtualenv_of(&file.source).map(|_| FIXED_TIME.into())

@@ -46,6 +46,8 @@ impl Leftovers {
         let database = parts.find(|part| {
             *databases.entry((*part).to_owned()).or_insert_with(|| is_database(&self.project.join(part)))
         })?;
+        // The answer depends on git.
+        scenario::note_unrecorded_input();
         let is_old = match tracked_files(&self.project) {
             Some(tracked) => !tracked.range(path.to_owned()..).next().is_some_and(|file| file.starts_with(path)),
             None => self.is_old_without_git(database),

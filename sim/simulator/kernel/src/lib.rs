@@ -68,6 +68,7 @@ pub use disk::audit::{DiskExperiment, UsedWeaknesses, Uses};
 pub use disk::call::{CallWords, DiskCall, Operation, Target, Transfer};
 pub use disk::discarded::{Discarded, Exposure};
 pub use disk::profile::Profile;
+pub use disk::stored::{decode_templates, encode_templates};
 pub use disk::weakness::{Weakness, Weaknesses};
 pub use effect::{Effect, EffectKind, NextEffect};
 pub use fault::{Family, Fault, FaultCount, FaultKind, FaultSpec, FaultVariant, Scope, SlotKind};

@@ -51,8 +51,9 @@ pub use file::model::{FaultEntry, NodeGroup, check_checkpoint_setting, checkpoin
 pub use file::{Scenario, diagnostic, schema, stamp};
 pub use judge::tested::Tested;
 pub use judge::{CHECKED, Judge, work};
+pub use preparation::cache::fuzz_setup_cache;
 pub use programs::child_time::ChildTime;
-pub use programs::host_inputs::{Aspect, HostInput, hash_file};
+pub use programs::host_inputs::{Aspect, HostInput, hash_file, note_unrecorded_input};
 pub use programs::installation::SHELL;
 pub use programs::node_logs::{NodeLog, is_output_shown};
 pub use programs::running::{ErrorExit, check_alarm};

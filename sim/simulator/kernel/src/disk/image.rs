@@ -1,5 +1,6 @@
 //! A file's contents, in pages that clones of the world share until one of them writes.
 
+use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 use std::ops::Range;
 use std::sync::Arc;
@@ -8,6 +9,8 @@ use std::sync::Arc;
 pub(super) const PAGE: usize = 4096;
 /// Each of a file's first pages has an entry in a vector, which is fast. Later holes take no memory.
 pub(super) const NEAR_PAGES: usize = if cfg!(test) { 3 } else { 1 << 18 };
+
+pub(super) type Page = Arc<[u8; PAGE]>;
 
 /// The written pages from [`NEAR_PAGES`] on, by their numbers.
 pub(super) type FarPages = BTreeMap<usize, Arc<[u8; PAGE]>>;
@@ -193,6 +196,54 @@ impl Image {
             self.pages.resize(pages, Some(zeros()));
         }
         self.len = len;
+    }
+}
+
+/// Numbers the pages of several images. Those that are shared in memory stay so, because a run's limit counts them once.
+#[derive(Default)]
+pub(super) struct PageTable {
+    pub pages: Vec<Page>,
+    numbers: BTreeMap<*const [u8; PAGE], usize>,
+}
+
+impl PageTable {
+    fn number(&mut self, page: &Page) -> usize {
+        *self.numbers.entry(Arc::as_ptr(page)).or_insert_with(|| {
+            self.pages.push(Arc::clone(page));
+            self.pages.len() - 1
+        })
+    }
+}
+
+/// An [`Image`] whose pages are numbers in a [`PageTable`].
+#[derive(Serialize, Deserialize)]
+pub(super) struct ImageIndex {
+    len: usize,
+    pages: Vec<Option<usize>>,
+    far: BTreeMap<usize, usize>,
+    far_reserved: usize,
+    far_allocated: usize,
+    is_sparse: bool,
+}
+
+impl Image {
+    pub(super) fn index(&self, table: &mut PageTable) -> ImageIndex {
+        let Image { len, ref pages, holes: _, ref far, far_reserved, far_allocated, is_sparse } = *self;
+        let pages = pages.iter().map(|page| Some(table.number(page.as_ref()?))).collect();
+        let far = far.iter().map(|(place, page)| (*place, table.number(page))).collect();
+        ImageIndex { len, pages, far, far_reserved, far_allocated, is_sparse }
+    }
+}
+
+impl ImageIndex {
+    /// Returns `None` if the table lacks one of its pages.
+    pub fn restore(self, table: &[Page]) -> Option<Image> {
+        let ImageIndex { len, pages, far, far_reserved, far_allocated, is_sparse } = self;
+        let holes = pages.iter().filter(|page| page.is_none()).count();
+        let pages = pages.into_iter().map(|page| page.map_or(Some(None), |it| table.get(it).cloned().map(Some)));
+        let far = far.into_iter().map(|(place, page)| Some((place, Arc::clone(table.get(page)?))));
+        let (pages, far) = (pages.collect::<Option<_>>()?, far.collect::<Option<_>>()?);
+        Some(Image { len, pages, holes, far, far_reserved, far_allocated, is_sparse })
     }
 }
 

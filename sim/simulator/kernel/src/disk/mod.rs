@@ -20,6 +20,7 @@ pub mod loss;
 pub(crate) mod profile;
 pub(crate) mod quota;
 pub mod states;
+pub(crate) mod stored;
 mod sync;
 mod template;
 mod tree;

@@ -1,8 +1,9 @@
 //! Runs the set-up commands of a scenario. See decision 0098.
 //!
-//! The commands run in the simulator, and see nothing that a seed draws except the numbers of nodes. So the disks need
-//! not be stored: every process makes the same ones.
+//! The commands run in the simulator, and see nothing that a seed draws except the numbers of nodes. So every process
+//! makes the same disks, and a [cache] can stand in for them.
 
+pub(crate) mod cache;
 mod stage;
 
 use crate::file::{NodeGroup, Scenario};
@@ -29,11 +30,20 @@ impl Scenario {
             processes: (group.role.processes)(knobs),
             program: group.program.as_ref().map(|program| Arc::clone(&program.spec)),
         });
-        let entry = self.prepared.entry(Key { groups: keys.collect(), date: self.date() });
+        let key = Key { groups: keys.collect(), date: self.date() };
+        let entry = self.prepared.entry(&key);
         let result = entry.get_or_init(|| {
             let cluster = Scenario { groups: groups.to_vec(), ..self.clone() };
+            let slot = cache::Slot::of(&cluster, &key);
+            if let Some(prepared) = slot.as_ref().and_then(cache::Slot::load) {
+                return Ok(Arc::new(prepared));
+            }
             let (prepared, inputs) = SharedInputs::record(|| stage::run_all(&cluster, &knobs[..groups.len()]));
-            Ok(Arc::new(Prepared { inputs, ..prepared? }))
+            let prepared = Prepared { inputs, ..prepared? };
+            if let Some(slot) = slot {
+                slot.store(&prepared);
+            }
+            Ok(Arc::new(prepared))
         });
         result.clone().map(Some)
     }

@@ -1,6 +1,7 @@
 //! The files of this machine that the executables of a run have read. They are inputs, like the scenario.
 
 use contract::Mark;
+use serde::{Deserialize, Serialize};
 use std::collections::BTreeSet;
 
 /// The kind of the fact that reports such a file.
@@ -17,11 +18,11 @@ pub fn mark(path: &str, contents: u64) -> Mark {
 }
 
 /// All that a run has read so far.
-#[derive(Clone, Debug, Default)]
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
 #[non_exhaustive]
 pub struct HostFiles(BTreeSet<HostFile>);
 
-#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 struct HostFile {
     path: String,
     digest: String,

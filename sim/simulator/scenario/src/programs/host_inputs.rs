@@ -6,7 +6,7 @@
 #![allow(clippy::disallowed_types, reason = "it reads real files")]
 
 use serde::{Deserialize, Serialize};
-use std::cell::RefCell;
+use std::cell::{Cell, RefCell};
 use std::collections::BTreeMap;
 use std::fs::{File, Metadata};
 use std::io::{self, Read};
@@ -40,23 +40,48 @@ pub struct HostInput {
 
 thread_local! {
     static RECORDED: RefCell<Option<BTreeMap<(PathBuf, Aspect), u64>>> = const { RefCell::new(None) };
+    static HAS_UNRECORDED: Cell<bool> = const { Cell::new(false) };
+}
+
+/// Notes that the work on this thread depends on something of this machine that no [`Aspect`] covers.
+pub fn note_unrecorded_input() {
+    HAS_UNRECORDED.set(true);
 }
 
 /// What some work has learned on behalf of many runs.
-#[derive(Default)]
-pub(crate) struct SharedInputs(BTreeMap<(PathBuf, Aspect), u64>);
+#[derive(Clone, Default, Serialize, Deserialize)]
+pub(crate) struct SharedInputs {
+    digests: BTreeMap<(PathBuf, Aspect), u64>,
+    has_unrecorded: bool,
+}
 
 impl SharedInputs {
     /// Calls `work` apart from any run that this thread records.
     pub fn record<T>(work: impl FnOnce() -> T) -> (T, SharedInputs) {
         let outer = RECORDED.replace(Some(BTreeMap::new()));
+        HAS_UNRECORDED.set(false);
         let result = work();
-        (result, SharedInputs(RECORDED.replace(outer).unwrap_or_default()))
+        let digests = RECORDED.replace(outer).unwrap_or_default();
+        (result, SharedInputs { digests, has_unrecorded: HAS_UNRECORDED.get() })
+    }
+
+    pub fn are_complete(&self) -> bool {
+        !self.has_unrecorded
+    }
+
+    /// Whether the same work would learn something else now.
+    pub fn have_changed(&self) -> bool {
+        self.digests.iter().any(|((path, aspect), digest)| aspect.digest(path) != *digest)
+    }
+
+    /// A path comes once for each of its aspects.
+    pub fn paths(&self) -> impl Iterator<Item = &Path> {
+        self.digests.keys().map(|(path, _)| path.as_path())
     }
 
     /// Notes that the run on this thread depends on all of them.
     pub fn note(&self) {
-        for ((path, aspect), digest) in &self.0 {
+        for ((path, aspect), digest) in &self.digests {
             aspect.note_as(path, || *digest);
         }
     }

@@ -36,13 +36,13 @@ pub(crate) type Entry = Arc<OnceLock<Result<Arc<Prepared>, PlanError>>>;
 pub(crate) struct Cache(Arc<Mutex<VecDeque<(Key, Entry)>>>);
 
 /// All that the set-up commands can learn about a scenario.
-#[derive(PartialEq)]
+#[derive(Clone, Debug, PartialEq)]
 pub(crate) struct Key {
     pub groups: Vec<GroupKey>,
     pub date: Option<Wall>,
 }
 
-#[derive(PartialEq)]
+#[derive(Clone, Debug, PartialEq)]
 pub(crate) struct GroupKey {
     pub role: &'static str,
     pub nodes: usize,
@@ -52,11 +52,11 @@ pub(crate) struct GroupKey {
 }
 
 impl Cache {
-    pub fn entry(&self, key: Key) -> Entry {
+    pub fn entry(&self, key: &Key) -> Entry {
         let mut entries = self.0.lock().unwrap_or_else(PoisonError::into_inner);
-        let known = entries.iter().position(|(known, _)| *known == key).and_then(|at| entries.remove(at));
+        let known = entries.iter().position(|(known, _)| known == key).and_then(|at| entries.remove(at));
         let entry = known.map(|(_, entry)| entry).unwrap_or_default();
-        entries.push_front((key, Arc::clone(&entry)));
+        entries.push_front((key.clone(), Arc::clone(&entry)));
         entries.truncate(CACHED_MAX);
         entry
     }

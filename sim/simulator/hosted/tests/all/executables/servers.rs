@@ -3,6 +3,10 @@
 use super::tools::Project;
 use runner::Exit;
 use serde_json::json;
+use std::fs;
+use std::os::unix::fs::MetadataExt;
+use std::path::Path;
+use std::process::Command;
 
 const RUN: &str = "run @/test.toml";
 const FOREVER: &str = "exec sleep 999";
@@ -50,6 +54,38 @@ fn a_seed_does_not_see_what_an_earlier_one_wrote() {
     let project =
         project("", "test $(cat state) = new && echo used >state", "program.client.setup = 'echo new >state'");
     project.expect(Exit::Passed, "sweep @/test.toml --seeds 0..3 --jobs 2");
+}
+
+#[test]
+#[allow(clippy::disallowed_methods, reason = "it damages a real file")]
+fn a_later_command_takes_the_set_up_from_the_cache_unless_an_input_has_changed() {
+    const CACHE: &str = "XDG_CACHE_HOME";
+    // The variable holds for a whole process, so this test runs again in one of its own.
+    let Some(cache) = std::env::var_os(CACHE).filter(|_| std::env::var_os("IS_ALONE").is_some()) else {
+        let (cache, mut again) = (tempfile::tempdir().unwrap(), Command::new(std::env::current_exe().unwrap()));
+        again.arg("takes_the_set_up_from_the_cache").env("IS_ALONE", "1").env(CACHE, cache.path());
+        let output = again.output().unwrap();
+        return assert!(output.status.success(), "{output:?}");
+    };
+    let more = "project = '.'\nprogram.server.setup = 'echo $(cat a; test ! -e b || cat b; ls c) >made'";
+    let project = project("cat made; stat -c '%i %a %y' made; exec sleep 999", FOREVER, more);
+    let project = project.with("a", "one\n").with("c/x", "");
+    let entry = || fs::read_dir(Path::new(&cache).join("stormproof/set-ups")).unwrap().next().unwrap().unwrap().path();
+    let run = |project: &Project| (project.expect(Exit::NotConverged, RUN), entry().metadata().unwrap().ino());
+    let (first, written) = run(&project);
+    assert_says(&first, "| one x\n");
+    assert_eq!(run(&project), (first.clone(), written));
+    fs::write(entry(), "SPSETUP").unwrap();
+    assert_eq!(run(&project).0, first);
+
+    let mut project = project;
+    for (path, text, made) in [("a", "two\n", "two x"), ("b", "new\n", "two new x"), ("c/y", "", "two new x y")] {
+        project = project.with(path, text);
+        assert_says(&run(&project).0, &format!("| {made}\n"));
+    }
+    let file = project.0.path().join("test.toml");
+    fs::write(&file, fs::read_to_string(&file).unwrap().replace("echo $(", "echo other $(")).unwrap();
+    assert_says(&run(&project).0, "| other two new x y\n");
 }
 
 #[test]
