@@ -5,7 +5,7 @@
 //! machine costs more than the rest of a system call.
 //!
 //! Go and hand-written assembly have no table of functions that tells code from data. So the instruction must lie in a long
-//! run of valid ones.
+//! run of valid ones, or be part of an idiom.
 
 #![allow(clippy::disallowed_types, reason = "it reads real files")]
 
@@ -80,9 +80,22 @@ pub(super) fn in_code(bytes: &[u8]) -> Vec<Site> {
             _ if bytes[at..].starts_with(&CPUID) => (at, x86::TRAP),
             _ => return is_random(bytes, at).then_some(Site { offset: at, byte: x86::TRAP }),
         };
-        is_instruction(bytes, at).then_some(Site { offset, byte })
+        (is_idiom(bytes, at) || is_instruction(bytes, at)).then_some(Site { offset, byte })
     };
     x86::find_opcodes(bytes).into_iter().filter_map(site).collect()
+}
+
+/// Whether the opcode at `at` has its usual neighbour. That finds it in a short function between tables, as in GnuTLS.
+fn is_idiom(bytes: &[u8], at: usize) -> bool {
+    matches!(
+        bytes.split_at(at),
+        // xor eax, eax; cpuid. It comes after `mov r8, rbx` or `push rbx`, because two bytes could be chance.
+        ([.., 0x49, 0x89, 0xd8, 0x31, 0xc0] | [.., 0x53, 0x31, 0xc0], [0x0f, 0xa2, ..])
+            // mov eax, LEAF; cpuid
+            | ([.., 0xb8, _, 0, 0, 0 | 0x40 | 0x80 | 0xc0], [0x0f, 0xa2, ..])
+            // rdtsc; shl rdx, 32
+            | (_, [0x0f, 0x31, 0x48, 0xc1, 0xe2, 0x20, ..])
+    )
 }
 
 /// The length of the instruction that begins with these bytes, if it is a trapped `RDTSC` (2) or `RDTSCP` (3).
@@ -148,5 +161,8 @@ mod tests {
             table[at..at + 2].copy_from_slice(if at % 200 == 0 { &CPUID } else { &[0x0f, 0x31] });
         }
         assert_eq!(in_code(&table), []);
+        // mov eax, 0xc0000000; cpuid; rdtsc; shl rdx, 32
+        table[5010..5023].copy_from_slice(&[0xb8, 0, 0, 0, 0xc0, 0x0f, 0xa2, 0x0f, 0x31, 0x48, 0xc1, 0xe2, 0x20]);
+        assert_eq!(Vec::from_iter(in_code(&table).iter().map(|site| site.offset)), [5015, 5018]);
     }
 }
