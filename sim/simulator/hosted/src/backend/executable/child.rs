@@ -6,6 +6,7 @@
 #![allow(clippy::disallowed_types, reason = "it starts real processes")]
 #![allow(clippy::wildcard_imports, reason = "most lines name a constant of Linux")]
 
+use super::affinity::{self, ChildCore};
 use super::context::Context;
 use crate::abi::remote::{ProcessMemory, RemoteMemory};
 use crate::abi::{Errno, PAGE, Registers, TICKS_PER_SECOND};
@@ -177,6 +178,7 @@ pub(super) struct Child {
     shared: Arc<Shared>,
     /// How much of the child's processor time has been counted, in nanoseconds.
     counted: u64,
+    core: ChildCore,
 }
 
 /// The registers of a real system call.
@@ -246,7 +248,15 @@ impl Child {
         command.arg0("stormproof-node").env_clear().process_group(0).stdin(its_orders).stdout(its_answers).stderr(file);
         let id = command.spawn()?.id();
         drop(command);
-        let mut child = Child { id, memory: ProcessMemory::of_child(id), orders, answers, shared, counted: 0 };
+        let mut child = Child {
+            id,
+            memory: ProcessMemory::of_child(id),
+            orders,
+            answers,
+            shared,
+            counted: 0,
+            core: ChildCore::default(),
+        };
         child.install_handler()?;
         Ok(child)
     }
@@ -309,7 +319,15 @@ impl Child {
         drop(its_answers);
         let id = forked? as u32;
         let shared = Arc::clone(&self.shared);
-        let mut copy = Child { id, memory: ProcessMemory::of_child(id), orders, answers, shared, counted: 0 };
+        let mut copy = Child {
+            id,
+            memory: ProcessMemory::of_child(id),
+            orders,
+            answers,
+            shared,
+            counted: 0,
+            core: ChildCore::default(),
+        };
         copy.trap_calls()?;
         Ok(copy)
     }
@@ -346,6 +364,7 @@ impl Child {
     }
 
     fn exchange(&mut self, calls: usize) {
+        self.core.follow_thread(self.id);
         self.control().count.store(calls, Relaxed);
         let answered = self.orders.write_all(&[0]).and_then(|()| self.answers.read_exact(&mut [0]));
         answered.or_blame_machine(DIED);
@@ -371,6 +390,7 @@ impl Child {
         counters.steps = self.control().steps.load(Relaxed);
         self.save(context);
         if context.cause().signal == SIGPROF {
+            affinity::count_tick();
             check_alarm();
         }
     }

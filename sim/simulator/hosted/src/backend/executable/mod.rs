@@ -5,6 +5,8 @@
 //! only sets of registers, and all decisions are made here and in `linux`.
 
 mod accesses;
+#[allow(unsafe_code, reason = "it binds threads and children to cores")]
+mod affinity;
 mod calls;
 #[allow(unsafe_code, reason = "it shares memory with a child, and kills it")]
 mod child;

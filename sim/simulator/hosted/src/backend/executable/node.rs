@@ -1,6 +1,7 @@
 //! One incarnation of a node that runs an executable: its threads, and what happens when one of them stops.
 
 use super::accesses::Accesses;
+use super::affinity::Turn;
 use super::child::{Counters, Measure};
 use super::context::{Cause, Context, NOT_ALLOWED};
 use super::segments::Segments;
@@ -66,6 +67,7 @@ impl Backend for Node {
     }
 
     fn run_threads(&mut self) {
+        let _turn = Turn::begin();
         self.wall = None;
         if !std::mem::replace(&mut self.has_started, true)
             && let Some(command) = self.os.boot()
