@@ -1,4 +1,7 @@
-//! The final reads of producers. Each must find its own messages, so that two workloads can feed different consumers.
+//! The final reads of producers.
+//!
+//! Two workloads may feed different consumers, so a list need not have every message. It must have those of its reader,
+//! and those of each producer that has no read of its own and appears in the list.
 
 use contract::{ProcessId, Value};
 use std::collections::{BTreeMap, BTreeSet};
@@ -14,13 +17,19 @@ pub(super) struct Lists {
 #[derive(Clone, Debug, Default)]
 struct Reader {
     began_after_faults: bool,
+    /// The producers whose messages its lists must have.
+    covers: BTreeSet<ProcessId>,
     /// The messages that its last list lacked; `None` before a list from after the faults.
     missing: Option<Vec<Value>>,
 }
 
 impl Lists {
-    pub fn acknowledge(&mut self, producer: ProcessId, position: usize) {
+    pub fn acknowledge(&mut self, producer: ProcessId, position: usize, message: &Value) {
         self.acked.entry(producer).or_default().push(position);
+        // It takes another list to show that this one has arrived too.
+        for reader in self.readers.values_mut().filter(|reader| reader.covers.contains(&producer)) {
+            reader.missing.iter_mut().for_each(|missing| missing.push(message.clone()));
+        }
     }
 
     pub fn begin(&mut self, producer: ProcessId, is_healed: bool) {
@@ -29,11 +38,15 @@ impl Lists {
 
     /// `None` if that read has not begun.
     pub fn end(&mut self, producer: ProcessId, mut listed: BTreeSet<Value>, acked: &[(Value, u64)]) -> Option<()> {
+        let messages_of = |producer| self.acked.get(&producer).into_iter().flatten().map(|at| &acked[*at].0);
+        let is_covered = |other: &&ProcessId| {
+            !self.readers.contains_key(other) && messages_of(**other).any(|message| listed.contains(message))
+        };
+        let covers = BTreeSet::from_iter(self.acked.keys().filter(is_covered).copied().chain([producer]));
+        let due = covers.iter().copied().flat_map(messages_of);
+        let missing = Vec::from_iter(due.filter(|message| !listed.contains(message)).cloned());
         let reader = self.readers.get_mut(&producer)?;
-        if reader.began_after_faults {
-            let own = self.acked.get(&producer).into_iter().flatten().map(|position| &acked[*position].0);
-            reader.missing = Some(own.filter(|message| !listed.contains(message)).cloned().collect());
-        }
+        (reader.missing, reader.covers) = (reader.began_after_faults.then_some(missing), covers);
         self.shown.append(&mut listed);
         Some(())
     }
@@ -58,8 +71,8 @@ impl Lists {
     /// What a healed run still waits for.
     pub fn pending(&self) -> Option<String> {
         if let Some(first) = self.first_missing() {
-            let count = self.missing().count();
-            return Some(format!("the final read lacks an acknowledged message; {first} is missing, {count} in all"));
+            let missing = super::missing(first, BTreeSet::from_iter(self.missing()).len());
+            return Some(format!("the final read lacks an acknowledged message; {missing}"));
         }
         self.readers.values().any(|reader| reader.missing.is_none()).then(|| "the final read gets no reply".to_owned())
     }

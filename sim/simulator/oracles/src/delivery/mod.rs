@@ -16,7 +16,7 @@ use std::collections::{BTreeMap, BTreeSet};
 /// The oracle `delivery`: no consumer gets a message twice (E1) or one that nobody sent (E2), and each gets all that
 /// were acknowledged before it began to drain the queue (E3). If a consumer takes messages outside a drain, a healed
 /// run does not converge until each acknowledged message has reached some consumer. If a producer reads lists, it does
-/// not converge until one after the faults has all of that producer's acknowledged messages.
+/// not converge until one after the faults is complete.
 #[derive(Clone, Debug, Default)]
 #[non_exhaustive]
 pub struct Delivery {
@@ -163,7 +163,7 @@ impl Oracle for Delivery {
                 if !self.has_arrived(&message) {
                     self.undelivered.insert(message.clone());
                 }
-                self.lists.acknowledge(seen.process, self.acked.len());
+                self.lists.acknowledge(seen.process, self.acked.len(), &message);
                 self.acked.push((message, seen.event));
             }
             Fact::Healed {} => self.is_healed = true,
@@ -204,7 +204,7 @@ impl Oracle for Delivery {
             return None;
         }
         let Some(first) = self.first_undelivered() else { return self.lists.pending() };
-        let missing = format!("{first} is missing, {} in all", self.undelivered.len());
+        let missing = missing(first, self.undelivered.len());
         Some(if self.forgotten.contains(first) {
             format!("a consumer has lost an acknowledged message in a restart; {missing}")
         } else if self.may_lack_facts() {
@@ -226,7 +226,8 @@ impl Oracle for Delivery {
 
     fn promises(&self) -> Option<Promises> {
         let acked = BTreeSet::from_iter(self.acked.iter().map(|(message, _)| message)).len();
-        let promises = Promises::new(acked, "acknowledged", acked - self.undelivered.len(), "received").expecting_all();
+        let tested = if self.lists.is_empty() { "received" } else { "received or read back" };
+        let promises = Promises::new(acked, "acknowledged", acked - self.undelivered.len(), tested).expecting_all();
         Some(promises.with_advice("report `delivery.acked` at once, and let a consumer drain the queue at the end"))
     }
 
@@ -248,6 +249,13 @@ impl Oracle for Delivery {
 }
 
 const NEVER_SENT: &str = "message that nobody sent";
+
+fn missing(first: &Value, count: usize) -> String {
+    match count {
+        1 => format!("message {first} is missing"),
+        _ => format!("message {first} is missing, and {} more", count - 1),
+    }
+}
 
 fn twice(facts: String, message: Value) -> Violation {
     Delivery::broken("E1", "message delivered twice", facts).about("message", message)

@@ -117,7 +117,7 @@ fn a_recovery_replaces_what_its_process_had_received() {
     }
     check(kind("at_least_once"), &format!("{TWO_ACKED}\nb delivery.recovered consumer=b messages=[1 2 2]"));
     assert_eq!(pending(TWO_ACKED, "b delivery.recovered consumer=b messages=[1 2]"), None);
-    let lost = "a consumer has lost an acknowledged message in a restart; 1 is missing, 1 in all";
+    let lost = "a consumer has lost an acknowledged message in a restart; message 1 is missing";
     assert_eq!(pending(TWO_ACKED, "b delivery.recovered consumer=b messages=[2]").unwrap(), lost);
     assert!(pending(TWO_ACKED, "b system.exit reason=crash").unwrap().contains("report `delivery.recovered`"));
 }
@@ -127,10 +127,16 @@ fn only_a_complete_list_from_after_the_faults_ends_a_run() {
     let read = |messages: &str| format!("a delivery.listing\na delivery.listed messages=[{messages}]");
     let early = format!("{TWO_ACKED}\n{}\na delivery.listing", read("1 2"));
     assert_eq!(pending(&early, "a delivery.listed messages=[1 2]").unwrap(), "the final read gets no reply");
-    let lacks = "the final read lacks an acknowledged message; 1 is missing, 1 in all";
+    let lacks = "the final read lacks an acknowledged message; message 1 is missing";
     assert_eq!(pending(&early, &read("2")).unwrap(), lacks);
     assert_eq!(pending(&early, &format!("{}\n{}", read("2"), read("2 1"))), None);
-    // Another producer answers only for its own messages.
+    // A producer without a read of its own is covered by a list that has one of its messages.
+    let other = "d delivery.sent message=3\nd delivery.acked message=3\nb delivery.received consumer=b message=3";
+    let (both, later) = (format!("{early}\n{other}"), other.replace('3', "4"));
+    assert_eq!(pending(&both, &format!("{later}\n{}", read("1 2"))), None);
+    assert_eq!(pending(&both, &format!("{later}\n{}", read("1 2 4"))).unwrap(), lacks.replace('1', "3"));
+    assert_eq!(pending(&both, &format!("{}\n{later}", read("1 2 3"))).unwrap(), lacks.replace('1', "4"));
+    // Another reader answers only for its own messages.
     assert_eq!(pending(&early, &format!("{}\nc delivery.listing\nc delivery.listed messages=[]", read("1 2"))), None);
     for end in [read("1 1") + " <- E1", read("3") + " <- E2", "a delivery.listed messages=[] <- MARKS".to_owned()] {
         check(kind("delivery"), &format!("{TWO_ACKED}\n{end}"));

@@ -20,7 +20,7 @@ fn all_forms_give_one_fact_and_no_number_is_rounded() {
             Ok(Mark::new("log.read").with("digests", digests.clone()).with("log", "a"))
         );
     }
-    for value in ["-1", "1.5", "18446744073709551616", "{}"] {
+    for value in ["-9223372036854775809", "1.5", "18446744073709551616", "{}"] {
         assert!(parse_fact(format!(r#"{{"kind": "a", "b": {value}}}"#).as_bytes()).unwrap_err().contains("\"b\" must"));
     }
     assert!(parse_fact(br#"{"kind": "system.exit"}"#).unwrap_err().contains("only the simulator"));
