@@ -82,6 +82,7 @@ const BANS: [Ban; 7] = [
             COVER,
             GUIDE,
             REAL_DISKS,
+            ("sim/simulator/scenario/src/preparation/cache.rs", "removes the entries that were used longest ago"),
         ],
     },
     Ban {
