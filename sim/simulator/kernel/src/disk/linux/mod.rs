@@ -41,6 +41,8 @@ pub(super) struct Ledger {
     pub replacements: BTreeMap<u64, (Ino, Doer)>,
     /// When the latest sync ends.
     pub last_sync: u64,
+    /// The latest two inodes whose syncs have begun, each with the last change before that.
+    latest_syncs: [(Ino, u64); 2],
     next_write_back: u64,
 }
 
@@ -117,6 +119,8 @@ impl FileSystem {
         ledger.last_sync = ledger.last_sync.max(sync.stamp);
         ledger.journal.add(records.committed_by(extent, LinuxFs::Ext4), sync);
         ledger.tree_log.add(logged, self.changes, sync);
+        let [latest, other] = ledger.latest_syncs;
+        ledger.latest_syncs = [(ino, self.changes), if latest.0 == ino { other } else { latest }];
     }
 
     fn last_records(&self, ino: Ino, extent: &Extent, names: &[(Ino, &Pending)], at: u64) -> LastRecords {

@@ -105,7 +105,7 @@ impl Commit<'_> {
                 let end = one.written_bytes().end.min(len);
                 let grows = is_committed && end > synced && one.change.old_len().is_some_and(|old_len| end > old_len);
                 let is_ordered = grows
-                    && !self.has_met_commit(one)
+                    && !self.has_met_commit(ino, one)
                     && !*is_overtaken.get_or_insert_with(|| chooser.manner(&[OVERTAKEN_ODDS - 1, 1]) == 1);
                 let sectors =
                     data_fate(one, len, is_committed, if is_ordered { W::Everything } else { written }, chooser);
@@ -118,9 +118,15 @@ impl Commit<'_> {
         fates
     }
 
-    /// Whether a commit may well have come while this write was waiting in the page cache.
-    fn has_met_commit(&self, write: &Pending) -> bool {
-        write.age(self.at) >= QUIET_TIME || write.is_unsynced() && self.ledger.tree_log.may_have(write.order)
+    /// Whether a commit may well have come while this write was waiting in the page cache. On ext4, an interrupted
+    /// sync of its own file does not count, because that waits for the data before it commits.
+    fn has_met_commit(&self, ino: Ino, write: &Pending) -> bool {
+        let is_later = |(synced, after): &(Ino, u64)| *synced != ino && write.order <= *after;
+        let has_met_sync = match self.linux {
+            LinuxFs::Ext4 => self.ledger.latest_syncs.iter().any(is_later),
+            _ => self.ledger.tree_log.may_have(write.order),
+        };
+        write.age(self.at) >= QUIET_TIME || write.is_unsynced() && has_met_sync
     }
 
     /// Chooses the length of a file, which these changes may have raised from `least`.

@@ -34,6 +34,11 @@ fn run(desk: &mut Desk, script: &str) {
             ["rename", from, to] => desk.rename(from, to),
             ["unlink", path] => desk.unlink(path),
             ["sync", path] => desk.sync(desk.ino(path)),
+            ["interrupted-sync", path] => {
+                let began = desk.now;
+                desk.sync(desk.ino(path));
+                desk.disk.cut(ProcessId(0), began);
+            }
             ["chmod", path] => {
                 let doer = desk.doer();
                 desk.disk.set_attributes(desk.ino(path), crate::real_disks::PRIVATE, Update::Explicit, doer);
@@ -139,6 +144,7 @@ fn an_append_seldom_leaves_zeros_unless_it_has_had_time_to_meet_a_commit() {
         (0..2_000).filter(|seed| drawn(&desk.disk, desk.now, *seed)["old"].ends_with(&[0])).count()
     };
     assert!((1..20).contains(&zeros("append old")));
+    assert!((1..20).contains(&zeros("append old; interrupted-sync old")));
     assert!(zeros("append old; wait 1") > 200);
     assert!(zeros("append old; append log; sync log") > 200);
 }
