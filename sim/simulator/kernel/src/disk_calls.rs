@@ -5,6 +5,7 @@ use crate::disk::{Doer, FileSystem, Growth, Ino};
 use crate::draw::{Identity, Purpose, Step};
 use crate::effect::EffectKind;
 use crate::inject::disk::{Operation, Refusal};
+use crate::inject::points::Object;
 use crate::process::{Handle, Process};
 use crate::span::FOREVER;
 use crate::span::Span;
@@ -50,11 +51,11 @@ impl ProcessHost<'_> {
     /// A change takes effect in the middle of its call, so that a crash can fall before and after it.
     /// On a shared path it takes effect at the start, because other processes see it from then on.
     #[inline(always)]
-    fn doer(&mut self, what: EffectKind, time: u64, shared: bool) -> Doer {
+    fn doer(&mut self, what: EffectKind, object: Object<'_>, time: u64, shared: bool) -> Doer {
         self.reserve_memory(CHANGE_BYTES);
         let stamp = if shared { self.local } else { self.local + time / 2 };
         if self.disk_timing != DiskTiming::Hidden {
-            self.effect(what, stamp);
+            self.effect(what, if self.disk_timing == DiskTiming::Cached { Object::Mapping } else { object }, stamp);
         }
         Doer { process: self.process, stamp, event: self.world.now }
     }
@@ -63,6 +64,9 @@ impl ProcessHost<'_> {
     #[inline(always)]
     fn call(&mut self, call: Call, number: u64, bytes: &[u8]) -> Identity {
         self.calls += 1;
+        if self.awaits_crash && !self.bypasses_device() {
+            self.world.follow_disk_call(self.process, bytes);
+        }
         self.world.trace.absorb(((call as u64) << 56) ^ number, bytes);
         self.identity.then(Step::Disk, 0, self.calls)
     }
@@ -152,7 +156,7 @@ impl ProcessHost<'_> {
             self.reserve_memory(count + index_bytes(gap));
         }
         let shared = self.change(ino);
-        let doer = self.doer(EffectKind::Write, started.time, shared);
+        let doer = self.doer(EffectKind::Write, Object::File(ino), started.time, shared);
         let bytes = &bytes[..count];
         if started.is_faulty && count > 0 && self.misdirect_write(started.about, ino, offset, bytes, doer)? {
             return Ok(count);
@@ -234,7 +238,7 @@ impl ProcessHost<'_> {
             shared |= self.in_common(path);
         }
         let result = self.attempt(started, operation, |host| {
-            let doer = host.doer(EffectKind::Name, started.time, shared);
+            let doer = host.doer(EffectKind::Name, Object::Names, started.time, shared);
             act(host.disk(), doer)
         });
         self.local += started.time;
@@ -252,7 +256,7 @@ impl ProcessHost<'_> {
     #[inline(always)]
     fn sync_inode(&mut self, started: StartedCall, ino: Ino, only: Option<Range<u64>>) -> Result<(), DiskError> {
         self.local += started.time;
-        self.effect(EffectKind::Sync, self.local);
+        self.effect(EffectKind::Sync, Object::File(ino), self.local);
         if started.is_faulty {
             self.fail_first_sync(ino)?;
         }
@@ -290,7 +294,7 @@ impl Storage for ProcessHost<'_> {
         let common = self.in_common(path);
         let opened = self.attempt(started, operation, |host| {
             let doer = if creates {
-                host.doer(EffectKind::Name, started.time, common)
+                host.doer(EffectKind::Name, Object::Names, started.time, common)
             } else {
                 Doer { process: host.process, stamp: host.local, event: host.world.now }
             };
@@ -381,7 +385,7 @@ impl Storage for ProcessHost<'_> {
             let old_len = host.disk().len(ino)?;
             host.reserve_memory(index_bytes(new_len.saturating_sub(old_len)));
             let shared = host.change(ino);
-            let doer = host.doer(EffectKind::Truncate, started.time, shared);
+            let doer = host.doer(EffectKind::Truncate, Object::File(ino), started.time, shared);
             host.disk().resize(ino, new_len, doer)
         });
         self.local += started.time;

@@ -43,6 +43,15 @@ pub struct NextEffect {
     pub skipped: u8,
 }
 
+/// How a scripted crash can cut off the same effect as one that has happened.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Cut {
+    /// When it must be due, in nanoseconds of true time.
+    pub due: u64,
+    /// The effect, counted from then.
+    pub effect: NextEffect,
+}
+
 /// One effect and when it happens.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Effect {

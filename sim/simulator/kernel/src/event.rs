@@ -83,6 +83,8 @@ pub(crate) enum Event {
     Poll,
     /// A pending crash of this process has waited long enough for an effect.
     CrashDeadline(ProcessId),
+    /// The pending crash at a crash point happens.
+    AimedCrash,
     /// A deferred crash happens, between two effects of the current span.
     DeferredCrash {
         /// The victim.

@@ -37,7 +37,7 @@ pub(crate) struct FaultState {
 /// The state of one fault slot.
 #[derive(Clone, Debug, Default)]
 struct SlotState {
-    /// Occurrences begun.
+    /// The number of the latest occurrence.
     occurrence: u32,
     /// When the next one begins. An event for another time has been overtaken.
     due: u64,
@@ -94,7 +94,7 @@ impl FaultState {
         self.armed > 0
     }
 
-    /// How many occurrences of a slot have begun.
+    /// The number of the latest occurrence of a slot; 0 before the first.
     pub fn occurrence(&self, slot: usize) -> u32 {
         self.slots[slot].occurrence
     }
@@ -191,6 +191,11 @@ impl FaultState {
         state.occurrence += 1;
         state.triggered_by = state.pending_trigger.take();
         Some(state.occurrence)
+    }
+
+    /// Begins an occurrence of a slot that has no schedule.
+    pub fn begin_numbered(&mut self, slot: usize, number: u32) {
+        self.slots[slot].occurrence = number;
     }
 
     /// Records that the current occurrence of a slot affects `victims`; `target` is the one that was drawn.

@@ -10,6 +10,7 @@
 //! | what only hosted programs use | `machine.rs`, `lifecycle.rs`, `tmpfs.rs` |
 //! | which faults exist | `fault/catalogue.rs` |
 //! | when a fault occurs, and what it does | `inject/mod.rs`, `inject/pace.rs` |
+//! | where the crashes of an application fall | `points/mod.rs` |
 //! | what a power loss leaves | `disk/mod.rs` |
 //! | what reports learn about a run | `note.rs`, `narrator.rs` |
 //! | why a seed repeats its run | `draw.rs` |
@@ -42,6 +43,7 @@ mod origin;
 mod orphans;
 mod oversize;
 mod peek;
+mod points;
 mod process;
 pub mod queue;
 mod sending;
@@ -70,13 +72,14 @@ pub use disk::discarded::{Discarded, Exposure};
 pub use disk::profile::Profile;
 pub use disk::stored::{decode_templates, encode_templates};
 pub use disk::weakness::{Weakness, Weaknesses};
-pub use effect::{Effect, EffectKind, NextEffect};
+pub use effect::{Cut, Effect, EffectKind, NextEffect};
 pub use fault::{Family, Fault, FaultCount, FaultKind, FaultSpec, FaultVariant, Scope, SlotKind};
 pub use fault_state::Decision;
 pub use limits::HostLimits;
 pub use note::{Note, describe_notice};
 pub use origin::{Finder, Origin};
 pub use peek::{Clocks, Transit, Unsynced};
+pub use points::{PointCoverage, SEEDS_A_ROUND, SHARES};
 pub use servers::DiskTemplates;
 pub use settings::{DiskSettings, NetworkSettings, Settings, Span};
 pub use steps::Step;

@@ -40,7 +40,7 @@ impl World {
         let slot = self.faults.add_slot();
         let mut once = FaultSpec { limit: 1, occurrences: None, ..spec };
         if let Some(fault) = once.fault_mut() {
-            (fault.after, fault.operations) = (None, None);
+            (fault.after, fault.operations, fault.at_points) = (None, None, false);
         }
         Arc::make_mut(&mut self.slots).push(once);
         self.begin_occurrence(slot);

@@ -43,6 +43,8 @@ pub(crate) struct Process {
     pub wake_at: Option<u64>,
     /// A crash that happens at one of its next effects.
     pub deferred_crash: Option<DeferredCrash>,
+    /// Whether a fault aims at its crash points.
+    pub has_points: bool,
     /// The events that arrived while it was busy or paused.
     pub mailbox: VecDeque<Event>,
     /// Its open files.
@@ -73,6 +75,7 @@ impl Process {
             hung_until: 0,
             wake_at: None,
             deferred_crash: None,
+            has_points: false,
             mailbox: VecDeque::new(),
             handles: Vec::new(),
             locks_at_exit: Vec::new(),

@@ -4,6 +4,7 @@ use crate::draw::{Identity, Purpose, Step, hits, name_hash};
 use crate::effect::{Effect, EffectKind};
 use crate::event::{DeferredCrash, Event, Message};
 use crate::fault::FaultKind;
+use crate::inject::points::Object;
 use crate::lowered::{Lowering, constant};
 use crate::note::Note;
 use crate::world::World;
@@ -47,8 +48,8 @@ pub struct ProcessHost<'w> {
     read_date: Cell<Option<u64>>,
     /// The fault slot that hid the state of another user's process from this one.
     kept_from: Cell<Option<usize>>,
-    /// Whether a crash happens at one of the next effects.
-    awaits_crash: bool,
+    /// Whether a crash may happen at one of the next effects.
+    pub(crate) awaits_crash: bool,
 }
 
 #[derive(Clone, Copy)]
@@ -65,7 +66,7 @@ impl<'w> ProcessHost<'w> {
         let node = world.topology.node_of(process);
         let local = world.now;
         let state = &world.processes[process];
-        let (last_now, awaits_crash) = (state.last_now, state.deferred_crash.is_some());
+        let (last_now, awaits_crash) = (state.last_now, state.deferred_crash.is_some() | state.has_points);
         ProcessHost {
             world,
             process,
@@ -151,8 +152,9 @@ impl<'w> ProcessHost<'w> {
     /// Called for each effect: lists it if asked to, and counts it for a waiting crash, which may
     /// occur just before it.
     #[inline]
-    pub(crate) fn effect(&mut self, what: EffectKind, stamp: u64) {
+    pub(crate) fn effect(&mut self, what: EffectKind, object: Object<'_>, stamp: u64) {
         if self.awaits_crash {
+            self.world.follow_effect(self.process, what, object, stamp);
             self.count_down(what, stamp);
         }
         if self.world.effects.is_some() {
@@ -257,7 +259,7 @@ impl Host for ProcessHost<'_> {
             let sent = Note::Sent { at, to, protocol, identity: identity.0, origin };
             self.world.narrate(self.event, sent);
         }
-        self.effect(EffectKind::Send, self.local);
+        self.effect(EffectKind::Send, Object::Message(to, &*payload), self.local);
         if self.world.work.counts_messages {
             self.world.follow_message(self.node, self.local);
         }

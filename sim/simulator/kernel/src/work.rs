@@ -1,6 +1,7 @@
 //! The state of the clients' work. `inject/pace.rs` drives it.
 
-use crate::effect::NextEffect;
+use crate::effect::Cut;
+use crate::points::Points;
 use contract::history::{COMPLETE, Outcome};
 use contract::{Mark, NodeId};
 use std::collections::{BTreeMap, BTreeSet};
@@ -25,7 +26,9 @@ pub(crate) struct Work {
     /// `None` unless the faults are rationed.
     pub spent_rations: Option<BTreeSet<Ration>>,
     /// The effect that each crash has cut off, by the slot and the key of its decision.
-    pub cut_effects: BTreeMap<(u32, u64), NextEffect>,
+    pub cuts: BTreeMap<(u32, u64), Cut>,
+    /// `None` unless a fault aims at crash points.
+    pub points: Option<Box<Points>>,
 }
 
 /// What may happen once while the faults are rationed.

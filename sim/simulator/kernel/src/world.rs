@@ -253,6 +253,7 @@ impl World {
             Event::GraceOver { process, incarnation } => self.end_grace(process, incarnation),
             Event::OrphanTimer { process, incarnation } => self.fire_orphans(process, incarnation),
             Event::CrashDeadline(process) => self.run_overdue_crashes(process),
+            Event::AimedCrash => self.run_aimed_crash(),
             Event::Poll => self.poll_operator(),
             Event::DeferredCrash { process, incarnation, crash } => {
                 self.run_deferred_crash(process, incarnation, crash);
@@ -406,6 +407,9 @@ impl World {
         let payload = message.payload;
         self.deliveries += 1;
         let mut host = ProcessHost::new(self, to, event, identity);
+        if host.awaits_crash {
+            host.world.follow_delivery(from, to, &*payload);
+        }
         let result = if as_bytes {
             let bytes = std::mem::take(&mut host.world.scratch);
             let written = (!host.world.plan.other_builds.is_empty()).then(|| payload.describe().layout);

@@ -64,4 +64,4 @@ pub use registry::{DefectInfo, Extra, Registry};
 pub use run::Finished;
 pub use run::rehearsal::Rehearsal;
 pub use verdict::disk_needs::DiskNeeds;
-pub use verdict::{Verdict, stored_run, token};
+pub use verdict::{Points, Verdict, stored_run, token};

@@ -205,7 +205,7 @@ fn windows(run: &mut Run, drawn: &Drawn, world: &World, core: &BTreeSet<NodeId>)
 }
 
 /// Numbers the windows for display: by occurrence within their slot, or across slots if several have the same kind of
-/// fault.
+/// fault. The number of a crash at a point is a hash, so those are counted too.
 fn number(windows: &mut [Window], faults: &[FaultSpec]) {
     let name = |window: &Window| faults[window.slot].name();
     let mut slots: BTreeMap<&str, BTreeSet<usize>> = BTreeMap::new();
@@ -216,7 +216,8 @@ fn number(windows: &mut [Window], faults: &[FaultSpec]) {
     for window in windows {
         let count = counts.entry(name(window)).or_default();
         *count += 1;
-        window.number = if slots[name(window)].len() > 1 { *count } else { window.occurrence };
+        let is_counted = slots[name(window)].len() > 1 || faults[window.slot].aims_at_points();
+        window.number = if is_counted { *count } else { window.occurrence };
     }
 }
 

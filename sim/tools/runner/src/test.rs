@@ -159,7 +159,7 @@ fn sweep(
     let tallies = swept.map_err(|error| error.to_string())?;
     let ((exit, why), digest) = (tallies[0].outcome(), Digest::of(&tallies[0]));
     println!("{}", tallies[0].summary());
-    for line in digest.tested().lines() {
+    for line in digest.tested_lines() {
         println!("{line}");
     }
     for notice in digest.notices(Detail::Brief) {

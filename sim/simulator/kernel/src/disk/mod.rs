@@ -333,6 +333,16 @@ impl FileSystem {
         self.inode(ino).is_ok_and(|inode| inode.pending.iter().any(Pending::is_dirty))
     }
 
+    /// Whether all that a sync of this inode has to write is one append within a page, which hardly ever tears.
+    pub(crate) fn has_only_a_small_append(&self, ino: Ino) -> bool {
+        let mut dirty = self.pending_of(ino).iter().filter(|pending| pending.is_dirty());
+        let (Some(only), None) = (dirty.next(), dirty.next()) else { return false };
+        let bytes = only.written_bytes();
+        !only.is_metadata()
+            && only.change.old_len() == Some(bytes.start)
+            && bytes.start % image::PAGE + bytes.len() <= image::PAGE
+    }
+
     /// How many changes at this path any power loss undoes, although syncs report success.
     pub fn doomed(&self, path: &str) -> usize {
         let pending = self.resolve(path).map_or(&[][..], |ino| self.pending_of(ino));

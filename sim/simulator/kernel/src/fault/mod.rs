@@ -86,6 +86,7 @@ impl FaultKind {
             after: None,
             operations: None,
             before: None,
+            at_points: false,
             peers: Vec::new(),
             chance_ppm,
             amount,

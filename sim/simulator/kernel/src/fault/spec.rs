@@ -57,6 +57,9 @@ pub struct Fault {
     pub operations: Option<RangeInclusive<u64>>,
     /// The effect that a crash waits for. Otherwise each occurrence draws that.
     pub before: Option<NextEffect>,
+    /// Whether a crash has no schedule, and comes at the distinct points at which its victim works on a client's step.
+    /// The number of an occurrence then names its point and its step.
+    pub at_points: bool,
     /// The other ends of a link fault; empty means all other nodes.
     pub peers: Vec<NodeId>,
     /// Probability per message or disk operation inside an occurrence, in parts per million.
@@ -105,6 +108,11 @@ impl FaultSpec {
     /// Whether it is a fault of this kind.
     pub fn injects(&self, kind: FaultKind) -> bool {
         self.fault().is_some_and(|fault| fault.kind == kind)
+    }
+
+    /// See [`Fault::at_points`].
+    pub fn aims_at_points(&self) -> bool {
+        self.fault().is_some_and(|fault| fault.at_points)
     }
 
     /// Whether it occurs once, at a fixed time, as a fault with `at` does.

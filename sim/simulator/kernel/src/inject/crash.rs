@@ -6,7 +6,7 @@
 //! healing drops it.
 
 use super::Occurrence;
-use crate::effect::NextEffect;
+use crate::effect::{Cut, NextEffect};
 use crate::event::{DeferredCrash, Event};
 use crate::fault::{Fault, FaultKind, FaultVariant, Scope};
 use crate::process::PendingCrash;
@@ -57,9 +57,10 @@ impl World {
         if !self.faults.is_active() || self.processes[victim].incarnation != incarnation {
             return;
         }
-        let occurrence = self.decisions().iter().rfind(|it| it.slot == crash.slot).map(|it| (it.slot, it.key));
+        let occurrence = self.decisions().iter().rfind(|it| it.slot == crash.slot).copied();
         if let Some((occurrence, kind)) = occurrence.zip(crash.kind) {
-            self.work.cut_effects.insert(occurrence, NextEffect { kind, skipped: crash.passed[kind as usize] });
+            let effect = NextEffect { kind, skipped: crash.passed[kind as usize] };
+            self.work.cuts.insert((occurrence.slot, occurrence.key), Cut { due: occurrence.at, effect });
         }
         self.run_pending_crashes(victim, |pending| pending.crash.slot == crash.slot);
     }
@@ -175,7 +176,7 @@ impl World {
     }
 
     /// The effect before which the crash of this decision came, if it waited for one.
-    pub fn cut_effect(&self, decision: &crate::Decision) -> Option<crate::NextEffect> {
-        self.work.cut_effects.get(&(decision.slot, decision.key)).copied()
+    pub fn cut_effect(&self, decision: &crate::Decision) -> Option<Cut> {
+        self.work.cuts.get(&(decision.slot, decision.key)).copied()
     }
 }

@@ -11,6 +11,7 @@ mod crash;
 pub mod disk;
 mod network;
 mod pace;
+pub(crate) mod points;
 mod process;
 mod version_skew;
 
@@ -76,6 +77,9 @@ impl World {
     pub(crate) fn schedule_first_occurrences(&mut self) {
         for (slot, spec) in Arc::clone(&self.slots).iter().enumerate() {
             if spec.targets.is_empty() || spec.limit == 0 {
+                continue;
+            } else if spec.aims_at_points() {
+                self.watch_points(slot);
                 continue;
             }
             self.schedule_occurrence(slot, self.first_due(slot));

@@ -48,7 +48,7 @@ impl World {
             } else if self.faults.is_active() {
                 self.work.undisturbed.extend(mark.number("id"));
             }
-            self.keep_pace(at.max(self.now));
+            self.keep_pace(at.max(self.now), mark.number("id"));
         } else if mark.kind == COMPLETE {
             if let Some(id) = mark.number("id") {
                 self.work.undisturbed.remove(&id);
@@ -57,7 +57,7 @@ impl World {
                 self.work.succeed(self.plan.processes[process.0 as usize].node);
             }
         } else if self.work.counts_messages && !mark.kind.starts_with("system.") && !self.has_clients() {
-            self.keep_pace(at.max(self.now));
+            self.keep_pace(at.max(self.now), None);
         }
     }
 
@@ -74,6 +74,9 @@ impl World {
     #[cold]
     fn release_faults(&mut self, client: ProcessId, at: u64) {
         self.work.succeed(self.topology.node_of(client));
+        if let Some(points) = &mut self.work.points {
+            points.rests_until = at;
+        }
         for slot in self.work.held_faults.take_if(|_| !self.work.is_bootstrapping).unwrap_or_default() {
             self.schedule_occurrence(slot, at.saturating_add(self.first_due(slot)));
         }
@@ -87,12 +90,15 @@ impl World {
     #[cold]
     pub(crate) fn follow_message(&mut self, node: NodeId, at: u64) {
         if self.plan.nodes[node.0 as usize].kind == RoleKind::Workload {
-            self.keep_pace(at);
+            self.keep_pace(at, None);
         }
     }
 
     /// Counts an operation for every slot, and hastens the occurrences that have waited for enough of them.
-    fn keep_pace(&mut self, at: u64) {
+    fn keep_pace(&mut self, at: u64, id: Option<u64>) {
+        if let Some(points) = &mut self.work.points {
+            points.steps.begin(id);
+        }
         if !self.faults.is_active() || self.work.held_faults.is_some() {
             return;
         }

@@ -7,6 +7,7 @@ mod disk;
 mod disk_faults;
 mod heal;
 mod layouts;
+mod points;
 mod probe;
 mod profiles;
 mod real_disks;

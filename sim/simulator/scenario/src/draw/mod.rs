@@ -10,6 +10,7 @@ mod budget;
 mod hardware;
 mod knobs;
 pub mod liveness;
+mod points;
 pub(crate) mod setup;
 mod sizes;
 mod tempo;
@@ -199,8 +200,10 @@ fn draw_presence(scenario: &Scenario, draws: Draws, tempo: Option<Tempo>) -> Vec
         (None, 1..=4) => vec![true; count],
         (None, _) => (0..count).map(by_coin).collect(),
     };
+    let has_faults = present.contains(&true);
     for (is_present, fault) in present.iter_mut().zip(&scenario.faults) {
-        *is_present |= fault.scripted;
+        // No other seed of the round would take this one's share of the crash points.
+        *is_present |= fault.scripted || (has_faults && scenario.aims_at_points(fault, draws.seed));
     }
     present
 }
@@ -229,6 +232,9 @@ fn draw_faults(scenario: &Scenario, draws: Draws, tempo: Option<Tempo>, present:
             if ask.has_open_peers() {
                 tempo::part_from_role(scenario, draws, &key, &mut spec);
             }
+        }
+        if scenario.aims_at_points(ask, draws.seed) {
+            points::aim(ask, &mut spec);
         }
         budget::cut(scenario, draws, &mut spec);
         *exists &= !spec.targets.is_empty() && spec.limit > 0;

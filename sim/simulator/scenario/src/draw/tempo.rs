@@ -53,7 +53,7 @@ const TEMPOS: [Tempo; 4] = [
 /// read after it. So its crashes are short, and each follows a few operations.
 const BRIEF: Tempo =
     Tempo { name: "brief", share: 6, haste: 3, brevity: 8, crowd: 3, occurrences: 2, all: 16, copies: 1, early: 0 };
-const BRIEF_OUTAGE: Span = Span { least: Duration::from_millis(5), most: Duration::from_millis(50) };
+pub(super) const BRIEF_OUTAGE: Span = Span { least: Duration::from_millis(5), most: Duration::from_millis(50) };
 const BRIEF_OPERATIONS_MAX: u64 = 24;
 
 /// One seed of this many has no fault at all. Oracles need such runs to tell an alarm without a cause.

@@ -34,7 +34,18 @@ pub(crate) fn read_fault(section: &Section<'_>, scenario: &Scenario) -> Option<F
         messages: section.read("messages"),
         ..FaultEntry::of(EntryKind::Fault { kind, variant, after: read_after(section), peers }, targets)
     };
-    Some(read_schedule(section, fault))
+    let fault = read_schedule(section, fault);
+    check_points(section, &fault);
+    Some(fault)
+}
+
+fn check_points(section: &Section<'_>, fault: &FaultEntry) {
+    let is_refused = fault.options.points == Some(true) && !fault.can_aim_at_points();
+    if let Some(place) = section.key_place("points").filter(|_| is_refused) {
+        let help = "`points` is for a process_crash or power_loss of one node, without `variant`, `at`, `every`, \
+                    `operations`, `after` and `before`";
+        section.push("this fault has no `points`".to_owned(), place, "leave it out", Some(help.to_owned()));
+    }
 }
 
 fn read_variant(section: &Section<'_>, kind: FaultKind) -> Option<FaultVariant> {

@@ -283,6 +283,9 @@ repeated! {
     before as Call: Form::Text,
         "Lets a crash or power loss wait up to 1 s, and come just before its victim's next `send`, `write`, \
          `truncate`, `name` (a change of a directory) or `sync`. `sync 3` is the third one.";
+    points as bool: Form::Switch,
+        "Lets a crash or power loss come at the distinct points at which its victim works on a step, instead of by the \
+         clock. If left out, three of four seeds do so in a scenario with a `step`, unless other keys say when it comes.";
     at: Form::Span,
         "When a single occurrence is due, in every seed. A crash or power loss may then wait briefly for the node's \
          next sends or writes, unless `scope` is `zone` or `all`.";
@@ -294,7 +297,9 @@ repeated! {
     key: Form::Integer(0, u32::MAX as u64),
         "Written by `shrink`: keeps this entry's random choices the same when other entries are removed. Its position \
          if left out.";
-    occurrences: Form::Occurrences, "Written by `shrink`: only these occurrences happen, counted from 1.";
+    occurrences: Form::Occurrences,
+        "Written by `shrink`: only these occurrences happen, counted from 1. With `points`, each number stands for a \
+         point and a step.";
     messages: Form::Identities, "Written by `shrink`: only the messages with these ids are affected.";
 }
 

@@ -26,6 +26,8 @@ impl Stamp {
     const VARIED_STEPS: Stamp = Stamp(7);
     /// From here on, `swarm.knobs` draws the `mix` of a store.
     const DRAWN_MIX: Stamp = Stamp(10);
+    /// From here on, most seeds of an application give its crashes `points`.
+    const POINTS: Stamp = Stamp(12);
 
     /// Parses the stamp of a token.
     pub(crate) fn parse(text: &str) -> Result<Stamp, String> {
@@ -101,6 +103,13 @@ impl Scenario {
                 group.set.insert(knob.name, Bounds::exactly(0));
                 self.migration.settings.push("knobs.store.mix = 0");
             }
+        }
+        let drawn = Vec::from_iter((0..self.faults.len()).filter(|slot| self.draws_points(&self.faults[*slot])));
+        if stamp < Stamp::POINTS && !drawn.is_empty() {
+            for slot in drawn {
+                self.faults[slot].options.points = Some(false);
+            }
+            self.migration.settings.push("fault.points = false");
         }
         let lacked_backoff = stamp < Stamp::BACKOFF && self.groups.iter().any(NodeGroup::is_executable_server);
         let (conditions, had_fixed_steps) = (self.conditions(), stamp < Stamp::VARIED_STEPS);

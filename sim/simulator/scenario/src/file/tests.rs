@@ -67,6 +67,7 @@ fn a_declared_key_of_a_repeated_table_is_read_and_written() {
         for key in keys.iter().filter(|key| rows.iter().any(|(name, _)| *name == key.name)) {
             let text = written(&match key.name {
                 "setup_needs" => format!("program.client.setup = ':'\nprogram.client.setup_needs = 'server'\n{CLIENT}"),
+                "points" => "[[fault]]\nkind = 'power_loss'\npoints = true".to_owned(),
                 "timeout" => "program.client.step = ':'\nprogram.client.timeout = '9s'".to_owned(),
                 name => format!("{table}{name} = {}", key.expected().1),
             });

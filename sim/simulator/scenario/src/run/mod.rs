@@ -97,6 +97,7 @@ impl Scenario {
             events: world.events(),
             fingerprint: Some(world.fingerprint()),
             faults: world.fault_counts(),
+            points: crate::verdict::Points::of(&world),
             ..Verdict::default()
         };
         let mut verdict = Verdict::judged(measured, self, seed, &end, &judge).named(world.plan());

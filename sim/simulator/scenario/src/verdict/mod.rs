@@ -3,10 +3,12 @@
 pub(crate) mod disk_needs;
 mod ending;
 mod json;
+mod points;
 pub mod stored_run;
 pub mod token;
 
 pub use json::{hex, seconds};
+pub use points::Points;
 
 use crate::failure::blame::Blame;
 use crate::failure::exit::Exit;
@@ -124,6 +126,9 @@ pub struct Verdict {
     /// The positions of the faults that had no effect, among those whose kind another entry has too. Empty if the run failed.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub idle_faults: Vec<usize>,
+    /// The crash points that it saw, and those that had a crash.
+    #[serde(default, skip_serializing_if = "Points::is_empty")]
+    pub points: Points,
     /// The distinct ways in which its servers exited with an error.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub error_exits: Vec<ErrorExit>,

@@ -170,7 +170,7 @@ impl Envelope<'_> {
         let drawn = |span: Span| if self.0.swarm.faults { draw::stretch_of(span) } else { span };
         // A fault that keeps pace with the operations may follow its last occurrence at once.
         let has_tempo = self.0.draws_tempo() && source.every.is_none() && source.procedure().is_none();
-        let keeps_pace = has_tempo || source.options.operations.is_some();
+        let keeps_pace = has_tempo || source.options.operations.is_some() || source.options.points == Some(true);
         let earliest = source.every.filter(|_| !keeps_pace).map_or(Duration::ZERO, |every| every.least);
         Timing {
             first: source.every.filter(|_| source.scripted).unwrap_or(Span { least: earliest, most: Duration::MAX }),
@@ -227,7 +227,9 @@ pub struct Floor {
 
 impl Timing {
     fn allows(&self, fault: &FaultEntry) -> bool {
-        let (Some(every), Some(lasts)) = (fault.every, fault.lasts) else { return false };
+        // One crash at a point may follow another at once.
+        let every = fault.every.or((fault.options.points == Some(true)).then(|| Span::exactly(Duration::ZERO)));
+        let (Some(every), Some(lasts)) = (every, fault.lasts) else { return false };
         covers(self.first, every) && covers(self.lasts, lasts) && (fault.limit == Some(1) || every.least >= self.gap)
     }
 }

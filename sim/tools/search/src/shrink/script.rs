@@ -3,7 +3,7 @@
 use super::search::Search;
 use super::trial::Injection;
 use contract::time::{Duration, nanos};
-use kernel::{Decision, NextEffect, Scope, Span};
+use kernel::{Cut, Decision, Scope, Span};
 use scenario::{FaultEntry, Scenario};
 
 /// Keys tried for an occurrence whose details were drawn from its old key.
@@ -29,7 +29,7 @@ pub fn script(search: &mut Search<'_>) -> bool {
         let old_key = fault.key;
         let keys = old_key.into_iter().chain((0..KEYS).filter(|key| Some(*key) != old_key));
         // Few keys would draw the same call again, and each try is costly with executables.
-        let before = before.filter(|_| base.has_executables());
+        let before = before.filter(|_| base.has_executables() || fault.options.points == Some(true));
         let tied = keys.clone().take(before.map_or(0, |_| TIED_KEYS)).map(|key| (key, before));
         let choices = tied.chain(keys.map(|key| (key, None)));
         if search.adopt_first(u64::MAX, choices.map(|(key, before)| scripted(&base, &decision, lasts, key, before))) {
@@ -42,7 +42,7 @@ pub fn script(search: &mut Search<'_>) -> bool {
 }
 
 /// The scenario with one occurrence moved out of its fault into a fault of its own.
-fn scripted(base: &Scenario, decision: &Decision, lasts: Duration, key: u32, before: Option<NextEffect>) -> Scenario {
+fn scripted(base: &Scenario, decision: &Decision, lasts: Duration, key: u32, before: Option<Cut>) -> Scenario {
     let mut scenario = base.clone();
     let slot = decision.slot as usize;
     let old = &mut scenario.faults[slot];
@@ -50,14 +50,15 @@ fn scripted(base: &Scenario, decision: &Decision, lasts: Duration, key: u32, bef
     if old.scope == Scope::Node {
         moved.targets = vec![decision.node];
     }
-    moved.every = Some(Span::exactly(Duration::from_nanos(decision.at)));
+    moved.every = Some(Span::exactly(Duration::from_nanos(before.map_or(decision.at, |cut| cut.due))));
     moved.lasts = Some(Span::exactly(lasts));
     moved.limit = Some(1);
     moved.scripted = true;
     moved.key = Some(key);
     moved.occurrences = None;
     moved.options.operations = None;
-    moved.options.before = moved.options.before.or(before.map(Into::into));
+    moved.options.points = None;
+    moved.options.before = moved.options.before.or(before.map(|cut| cut.effect.into()));
     if let Some(occurrences) = &mut old.occurrences {
         occurrences.remove(&(decision.key as u32));
     }

@@ -6,7 +6,7 @@ use super::others::{OtherFailure, Others};
 use crate::run_limit::RunLimit;
 use contract::Time;
 use contract::time::Duration;
-use kernel::{Decision, FaultKind, NextEffect, Step};
+use kernel::{Cut, Decision, FaultKind, Step};
 use scenario::{Scenario, parallel};
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -59,7 +59,7 @@ pub(crate) struct Injection {
     pub decision: Decision,
     pub lasts: Duration,
     /// The effect that it cut off, if it is a crash.
-    pub before: Option<NextEffect>,
+    pub before: Option<Cut>,
 }
 
 impl Injection {

@@ -96,6 +96,11 @@ impl<'t> Digest<'t> {
         &self.0.tested
     }
 
+    /// Lines on that, and on where the crashes fell.
+    pub fn tested_lines(self) -> Vec<String> {
+        self.0.tested.lines().into_iter().chain(self.0.points.line()).collect()
+    }
+
     /// What deserves a look although it fails no run.
     pub fn notices(self, detail: Detail) -> Vec<String> {
         let Tally { notices, counts, .. } = self.0;

@@ -48,7 +48,7 @@ fn scenario(tally: &Tally) -> Value {
         "excused": tally.notices.excused, "error_exits": tally.notices.error_exits.list(),
         "unsimulated": tally.notices.unsimulated.list(),
         "tested": tally.tested.to_json(), "tested_restarts": tally.tested.restarts(),
-        "at_risk": tally.tested.risk_to_json(),
+        "at_risk": tally.tested.risk_to_json(), "points": tally.points.to_json(),
         "runs": runs, "passed": tally.passed, "vacuous": tally.vacuous, "warned": tally.warned,
         "warning": tally.warning.as_ref().map(|(seed, warning)| json!({ "seed": seed, "warning": warning })),
         "events": events, "virtual_time": tally.virtual_time as f64 / 1e9,
@@ -112,7 +112,7 @@ fn test_case(tally: &Tally) -> String {
         case += &format!("      <{tag} type=\"{kind}\" message=\"{headline}\">{details}\n      </{tag}>\n");
     }
     let notes: Vec<String> = std::iter::once(tally.summary())
-        .chain(tally.tested.lines())
+        .chain(Digest::of(tally).tested_lines())
         .chain(Digest::of(tally).notices(Detail::Brief))
         .collect();
     case + &format!("      <system-out>{}</system-out>\n    </testcase>\n", xml(&notes.join("\n")))

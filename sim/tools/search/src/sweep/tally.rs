@@ -19,7 +19,7 @@ use scenario::file::Strategy;
 use scenario::file::procedure::Procedure;
 use scenario::stored_run::StoredRun;
 use scenario::units::counted;
-use scenario::{Blame, Exit, Tested, Verdict, how_to_decide};
+use scenario::{Blame, Exit, Points, Tested, Verdict, how_to_decide};
 use std::collections::{BTreeMap, BTreeSet};
 
 /// The most signatures that are kept, to bound memory. If a scenario has more, they are probably variants of one cause.
@@ -98,6 +98,7 @@ pub struct Tally {
     actions: BTreeSet<Procedure>,
     triggers: BTreeSet<String>,
     idle_faults: IdleFaults,
+    pub(super) points: Points,
     obstacle: Obstacle,
     is_about_crashes: bool,
     /// Whether it has executables, so that only one failure of each signature is rerun, and only after the verdict.
@@ -256,6 +257,7 @@ impl Tally {
         self.amounts.add(verdict);
         self.notices.add(verdict);
         self.idle_faults.add(verdict);
+        self.points.add(&verdict.points);
         self.tested.add(&verdict.tested);
         self.aimed += u64::from(verdict.aim.is_some());
         self.counts.add((1, verdict.events), verdict.faults.iter().copied(), &verdict.coverage);

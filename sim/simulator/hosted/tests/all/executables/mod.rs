@@ -13,6 +13,7 @@ mod loops;
 mod messages;
 mod overlay;
 mod pages;
+mod points;
 mod races;
 mod saved;
 mod servers;

@@ -128,6 +128,7 @@ impl FaultEntry {
     pub(crate) fn set_awaited(&mut self, mark: Option<&str>) {
         if let EntryKind::Fault { after, .. } = &mut self.kind {
             *after = mark.map(str::to_owned);
+            self.options.points.take_if(|_| mark.is_some());
         }
     }
 
@@ -158,6 +159,14 @@ impl FaultEntry {
         self.is(|kind| kind == FaultKind::VersionSkew) && self.variant().is_none() && !self.scripted
     }
 
+    /// Whether it is a sudden crash of one node, whose time the file leaves open.
+    pub(crate) fn can_aim_at_points(&self) -> bool {
+        let is_crash = self.is(|kind| matches!(kind, FaultKind::ProcessCrash | FaultKind::PowerLoss));
+        let FaultOptions { operations, before, .. } = &self.options;
+        let has_time = self.every.is_some() || self.awaited().is_some() || operations.is_some() || before.is_some();
+        is_crash && self.variant().is_none() && self.scope == Scope::Node && !has_time
+    }
+
     /// Whether a seed can give it this variant.
     pub fn allows_variant(&self, variant: Option<FaultVariant>) -> bool {
         variant == self.variant() || (variant == Some(FaultVariant::Stays) && self.may_stay())
@@ -172,7 +181,8 @@ impl FaultEntry {
     pub fn disabled(&self) -> FaultEntry {
         let mut bare = FaultEntry::of(self.kind.clone(), self.targets.clone());
         bare.set_awaited(None);
-        FaultEntry { limit: Some(0), scope: self.scope, options: self.options.clone(), ..bare }
+        bare.options = FaultOptions { points: None, ..self.options.clone() };
+        FaultEntry { limit: Some(0), scope: self.scope, ..bare }
     }
 
     /// The same for the kernel, with the usual schedule and strength. An action has the schedule of a crash.
@@ -196,7 +206,7 @@ impl FaultEntry {
     pub fn drawn(&self, slot: &FaultSpec) -> FaultEntry {
         let mut scheduled = FaultEntry {
             targets: slot.targets.clone(),
-            every: Some(slot.every),
+            every: Some(slot.every).filter(|_| !slot.aims_at_points()),
             lasts: Some(slot.lasts),
             limit: (slot.limit < u32::MAX).then_some(slot.limit),
             occurrences: slot.occurrences.as_deref().cloned(),
@@ -205,6 +215,7 @@ impl FaultEntry {
         let Some(fault) = slot.fault() else { return scheduled };
         scheduled.options.operations =
             fault.operations.as_ref().map(|range| Count(Bounds { least: *range.start(), most: *range.end() }));
+        scheduled.options.points = fault.at_points.then_some(true);
         let takes = strengths(fault.kind);
         let after = fault.after.as_deref().map(str::to_owned);
         FaultEntry {

@@ -97,7 +97,7 @@ impl Summary<'_, '_> {
             }
         }
         if !self.is_mere_find(tally) {
-            self.console.say_all(digest.tested().lines().iter().map(|line| format!("  {line}")));
+            self.console.say_all(digest.tested_lines().iter().map(|line| format!("  {line}")));
         }
         for notice in digest.notices(self.detail) {
             self.console.say_as(Tone::Doubtful, format!("  {notice}").replace('\n', "\n    "));
