@@ -28,7 +28,7 @@ pub struct Retry {
     /// The first run that fails as the saved one did.
     pub failure: Option<(Scenario, Verdict)>,
     /// The first run that fails in another way.
-    pub other: Option<(Scenario, Verdict)>,
+    pub other: Option<Verdict>,
     /// Whether some run has reported all facts of `expect.reached`.
     pub has_reached: bool,
     /// Whether some run has passed and was not inconclusive. After a fix, a fault of the saved run may miss.
@@ -88,13 +88,8 @@ impl Retry {
         } else if verdict.is_late() || verdict.blame == Some(Blame::Machine) {
             self.is_incomplete = true;
         } else if verdict.failed() {
-            self.other.get_or_insert((near, verdict));
+            self.other.get_or_insert(verdict);
         }
-    }
-
-    /// The run that fails in the same way, or else one that fails in another.
-    pub fn failing(&self) -> Option<&(Scenario, Verdict)> {
-        self.failure.as_ref().or(self.other.as_ref())
     }
 
     /// What it has found, for the user.
@@ -102,9 +97,6 @@ impl Retry {
         let runs = counted(self.runs, "run");
         if self.failure.is_some() {
             format!("it still fails the same way: the saved run passes, but {runs} with other timing found it again")
-        } else if let Some((_, other)) = &self.other {
-            let signature = other.signature.as_deref().unwrap_or_default();
-            format!("it fails in another way now: the saved run passes, but {runs} with other timing found {signature}")
         } else if self.is_incomplete {
             format!("the saved run passes, but {runs} with other timing were too few to tell whether the bug is gone")
         } else {
@@ -112,6 +104,13 @@ impl Retry {
                 "it no longer fails, neither in the saved run nor in {runs} with shifted faults and other schedules"
             )
         }
+    }
+
+    /// Names the other failure, if there is one. A stack may have several bugs, and one must not keep the test of another red.
+    pub fn warning(&self) -> Option<String> {
+        let other = self.other.as_ref().filter(|_| self.failure.is_none())?;
+        let signature = other.signature.as_deref().unwrap_or_default();
+        Some(format!("warning: a run with other timing fails in another way, with `{signature}`: {}", other.replay()))
     }
 }
 

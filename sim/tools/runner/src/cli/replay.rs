@@ -92,7 +92,7 @@ pub fn replay(session: &mut Session<'_, '_>, args: &ReplayArgs) -> Outcome {
         (finished.verdict.exit, finished.verdict.facts) = (Exit::Passed, Vec::new());
     }
     let verdict = &finished.verdict;
-    if let Some((near, _)) = retry.failing() {
+    if let Some((near, _)) = &retry.failure {
         let exit = report_nearby(session, args, near, seed, &retry);
         run::report_correction(session, &earlier.run, verdict, args.json);
         return exit;
@@ -100,6 +100,9 @@ pub fn replay(session: &mut Session<'_, '_>, args: &ReplayArgs) -> Outcome {
         (word, sentence) = (if retry.is_incomplete { "unknown" } else { word }, retry.sentence());
     }
     let exit = if retry.is_incomplete { Exit::Vacuous } else { verdict.exit };
+    if let Some(warning) = retry.warning() {
+        session.console.note(warning);
+    }
     if args.json {
         let mut object = verdict.object();
         if retry.runs > 0 {
@@ -143,7 +146,7 @@ fn report_nearby(
     let verdict = &finished.verdict;
     if args.json {
         let mut object = verdict.object();
-        object["failure"] = if retry.failure.is_some() { "same" } else { "another" }.into();
+        object["failure"] = "same".into();
         object["nearby_runs"] = retry.runs.into();
         session.console.say(object);
     } else {

@@ -103,7 +103,7 @@ fn a_fault_that_never_fired_does_not_keep_a_barely_shrunk_file_from_passing() {
 }
 
 #[test]
-fn another_failure_near_a_saved_run_is_reported() {
+fn another_failure_near_a_saved_run_is_named_and_does_not_keep_it_from_passing() {
     let folder = Folder::new("other");
     let small = shrunk(&folder, &lossy());
     let text = std::fs::read_to_string(&small).unwrap();
@@ -111,9 +111,11 @@ fn another_failure_near_a_saved_run_is_reported() {
     let mut retried = 0;
     for change in ["[network]\nlatency = '900ms'", "[disk]\nwrite = '400ms'", "[disk]\nsync = '300ms'"] {
         folder.write("user.toml", &(lossy() + change));
-        let Printed { exit, out, .. } = command(&registry(), &["replay", &small]);
-        assert!(exit == Exit::Violated && out.contains("it fails in another way now"), "{change}: {out}");
-        retried += usize::from(out.contains("with other timing"));
+        let Printed { exit, out, err } = command(&registry(), &["replay", &small]);
+        if out.contains("it no longer fails") {
+            assert!(exit == Exit::Passed && err.contains("with other timing fails in another way"), "{change}: {err}");
+            retried += 1;
+        }
     }
     assert!(retried > 0, "no change has moved the power loss");
 }

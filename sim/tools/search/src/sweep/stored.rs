@@ -143,11 +143,13 @@ fn try_runs(runs: &[Run], swept: &Recipe<'_>, options: &Options) -> (Option<Stat
     let (run, limit) = (&runs[0], RunLimit::new(options.run_limit).stopped_by(&options.interrupted));
     let retry =
         Retry::after_pass(&run.planned, swept.registry, &run.stored, &limit, options.threads(), &options.interrupted);
-    let state = match retry.failing() {
-        Some((_, verdict)) => fails(run, verdict.clone(), retry.failure.is_some()),
-        None => (!retry.is_incomplete).then_some(State::Fixed),
-    };
-    (state, retry.sentence())
+    let sentence = Vec::from_iter(std::iter::once(retry.sentence()).chain(retry.warning())).join("\n");
+    match (retry.failure, retry.other) {
+        (Some((_, verdict)), _) => (fails(run, verdict, true), sentence),
+        // This sweep looks for any failure of the scenario, so it must not pass after it has seen one.
+        (None, Some(verdict)) => (fails(run, verdict, false), sentence),
+        (None, None) => ((!retry.is_incomplete).then_some(State::Fixed), sentence),
+    }
 }
 
 impl Run {

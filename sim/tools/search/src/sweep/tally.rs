@@ -291,11 +291,12 @@ impl Tally {
         }
     }
 
-    /// Adds the runs near a saved failure that has passed. Only one that fails counts as a run.
+    /// Adds the runs near a saved failure that has passed. Only one that fails in the same way counts as a run.
     pub(super) fn add_retry(&mut self, retry: &Retry) {
         self.nearby_runs = retry.runs;
         self.demanded.retain(|_| !retry.has_reached);
-        match retry.failing() {
+        self.notices.correction.extend(retry.warning());
+        match &retry.failure {
             Some((_, verdict)) => {
                 self.count(verdict);
                 self.notices.correction = vec![retry.sentence()];
