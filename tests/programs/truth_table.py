@@ -38,6 +38,7 @@ class Library:
     version: str
     received: str
     needs: dict[str, str]
+    home: Path = QUEUES
 
     def install(self, project: Path) -> None:
         """Makes a fresh copy of the application, with its dependencies."""
@@ -45,17 +46,17 @@ class Library:
         demand(not missing, f"{self.name} needs programs: apt-get install {' '.join(missing)}")
         shutil.rmtree(project, ignore_errors=True)
         for pins in INSTALLERS:
-            if (QUEUES / self.name / pins).exists():
+            if (self.home / self.name / pins).exists():
                 shutil.copytree(self.dependencies(pins), project, symlinks=True)
-        shutil.copytree(QUEUES / self.name, project, dirs_exist_ok=True)
+        shutil.copytree(self.home / self.name, project, dirs_exist_ok=True)
 
     def dependencies(self, pins: str) -> Path:
         folder = Path("target/programs") / f"{self.name}-{self.version}"
-        stamp, digest = folder / "installed", sha256((QUEUES / self.name / pins).read_bytes()).hexdigest()
+        stamp, digest = folder / "installed", sha256((self.home / self.name / pins).read_bytes()).hexdigest()
         if not stamp.exists() or stamp.read_text() != digest:
             shutil.rmtree(folder, ignore_errors=True)
             folder.mkdir(parents=True)
-            for manifest in [QUEUES / self.name / pins, *(QUEUES / self.name).glob("package.json")]:
+            for manifest in [self.home / self.name / pins, *(self.home / self.name).glob("package.json")]:
                 shutil.copy(manifest, folder)
             for command in INSTALLERS[pins]:
                 subprocess.run(command.split(), cwd=folder, check=True)
