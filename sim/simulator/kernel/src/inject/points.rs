@@ -28,6 +28,11 @@ impl World {
         Some(self.work.points.as_ref()?.choice.coverage())
     }
 
+    /// The id of the step that the victim of this decision held, if it was crashed at a point.
+    pub fn held_step(&self, decision: &crate::Decision) -> Option<u64> {
+        self.work.points.as_ref()?.held.get(&(decision.slot, decision.key)).copied()
+    }
+
     /// Begins to follow the targets of a slot.
     pub(super) fn watch_points(&mut self, slot: usize) {
         let points = self.work.points.get_or_insert_with(|| Box::new(Points::new(self.conditions.seed)));
@@ -148,6 +153,7 @@ impl World {
         let Occurrence { target, lasts, .. } = occurrence;
         if let Some(points) = &mut self.work.points {
             points.choice.record_crash(&sighting);
+            points.held.insert((slot as u32, number.into()), sighting.step.id);
             points.rests_until = self.now + lasts;
         }
         self.faults.begin_numbered(slot, number);

@@ -34,6 +34,8 @@ pub(crate) struct Points {
     pub choice: Choice,
     /// The crash whose effect lies later in a handler that has already run.
     pub pending: Option<AimedCrash>,
+    /// The id of the step that the victim of each crash held, by the slot and the key of its decision.
+    pub held: BTreeMap<(u32, u64), u64>,
     /// No crash comes up to this time, because the faults were held or the previous victim was down.
     pub rests_until: u64,
 }
@@ -65,8 +67,8 @@ pub(crate) struct Steps {
 
 impl Points {
     pub fn new(seed: u64) -> Points {
-        let (steps, trails) = Default::default();
-        Points { steps, trails, choice: Choice::new(seed), pending: None, rests_until: 0 }
+        let (steps, trails, held) = Default::default();
+        Points { steps, trails, held, choice: Choice::new(seed), pending: None, rests_until: 0 }
     }
 }
 

@@ -122,9 +122,18 @@ impl<'a> Failure<'a> {
 
     /// Whether the verdict names an id from the description of this step.
     pub fn is_about(&self, step: &kernel::Step) -> bool {
+        self.named_ids().any(|id| step.words.contains(id))
+    }
+
+    /// Whether the verdict names the step that the victim of this crash held.
+    pub fn is_suspect(&self, crash: &Injection) -> bool {
+        crash.held.is_some_and(|held| self.named_ids().any(|id| id.parse() == Ok(held)))
+    }
+
+    fn named_ids(&self) -> impl Iterator<Item = &str> {
         const ID_DIGITS: usize = 7;
-        let mut numbers = self.verdict.facts.iter().take(1).flat_map(|fact| fact.split(|c: char| !c.is_ascii_digit()));
-        numbers.any(|number| number.len() >= ID_DIGITS && step.words.contains(number))
+        let numbers = self.verdict.facts.iter().take(1).flat_map(|fact| fact.split(|c: char| !c.is_ascii_digit()));
+        numbers.filter(|number| number.len() >= ID_DIGITS)
     }
 
     /// Whether the time for convergence ran out.
@@ -226,8 +235,12 @@ fn observe(
     let stalled = (*engine.phase() == Phase::Over(End::NotConverged)).then(|| engine.core());
     let is_late = *engine.phase() == Phase::Over(End::Late);
     let world = engine.world();
-    let injection =
-        |it: &kernel::Decision| Injection { decision: *it, lasts: world.lasting(it), before: world.cut_effect(it) };
+    let injection = |it: &kernel::Decision| Injection {
+        decision: *it,
+        lasts: world.lasting(it),
+        before: world.cut_effect(it),
+        held: world.held_step(it),
+    };
     let injections = world.decisions().iter().map(injection).collect();
     let events = engine.healed().filter(|_| stalled.is_some()).unwrap_or(world).events();
     let (copied_at, steps) = (engine.check.as_ref().map(|check| check.at), world.taken_steps().into());

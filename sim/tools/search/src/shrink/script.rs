@@ -17,7 +17,7 @@ const UNITS: [u64; 4] = [1_000_000_000, 100_000_000, 10_000_000, 1_000_000];
 pub fn script(search: &mut Search<'_>) -> bool {
     let mut changed = false;
     let mut at = 0;
-    while let Some(&Injection { decision, lasts, before }) = search.failing.injections.get(at) {
+    while let Some(&Injection { decision, lasts, before, .. }) = search.failing.injections.get(at) {
         at += 1;
         let slot = decision.slot as usize;
         let fault = &search.current.faults[slot];

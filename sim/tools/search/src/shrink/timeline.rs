@@ -45,7 +45,8 @@ impl Search<'_> {
         changed
     }
 
-    /// Guesses that the failure needs only the steps up to the one that its verdict names, and one fault near that step.
+    /// Guesses that the failure needs only the steps up to the one that its verdict names, and one fault: a crash of a
+    /// node that held that step, however late, or else a fault near it.
     /// Otherwise it keeps all earlier faults, which gives the same run up to there.
     pub fn cut_after_culprit(&mut self) -> bool {
         const TRIED_MAX: usize = 3;
@@ -61,12 +62,21 @@ impl Search<'_> {
             let own = self.failing.injections.iter().filter(|it| it.slot() == slot && !it.decision.message);
             fault.occurrences = Some(own.map(|it| it.decision.key as u32).collect());
         }
-        let (mut faults, tail): (Vec<Moment>, Vec<Moment>) =
-            moments_of(&base, &self.failing).into_iter().partition(|it| it.at <= end);
+        let all = moments_of(&base, &self.failing);
+        let suspects = self.failing.injections.iter().rev().filter(|it| self.trials.failure.is_suspect(it));
+        let alone = Vec::from_iter(suspects.take(TRIED_MAX).map(|suspect| {
+            let is_gone = |it: &&Moment| match it.item {
+                Item::Step { .. } => it.at > end,
+                Item::Occurrence { slot, number } => (slot, number) != (suspect.slot(), suspect.decision.key as u32),
+            };
+            without(&base, &Vec::from_iter(all.iter().filter(is_gone).copied()))
+        }));
+        let (mut faults, tail): (Vec<Moment>, Vec<Moment>) = all.into_iter().partition(|it| it.at <= end);
         faults.retain(|moment| matches!(moment.item, Item::Occurrence { .. }));
         faults.sort_by_key(|fault| fault.at.abs_diff(time(&steps[culprit])));
         let only = |kept: usize| without(&base, &[&faults[..kept], &faults[kept + 1..], &tail].concat());
-        let candidates = (0..faults.len().min(TRIED_MAX)).map(only).chain([without(&base, &tail)]);
+        let candidates =
+            alone.into_iter().chain((0..faults.len().min(TRIED_MAX)).map(only)).chain([without(&base, &tail)]);
         self.adopt_first(u64::MAX, candidates)
     }
 

@@ -60,6 +60,8 @@ pub(crate) struct Injection {
     pub lasts: Duration,
     /// The effect that it cut off, if it is a crash.
     pub before: Option<Cut>,
+    /// The id of the step that its victim held, if it is a crash at a point.
+    pub held: Option<u64>,
 }
 
 impl Injection {
