@@ -55,7 +55,8 @@ impl ProcessHost<'_> {
         self.reserve_memory(CHANGE_BYTES);
         let stamp = if shared { self.local } else { self.local + time / 2 };
         if self.disk_timing != DiskTiming::Hidden {
-            self.effect(what, if self.disk_timing == DiskTiming::Cached { Object::Mapping } else { object }, stamp);
+            let is_cached = self.disk_timing == DiskTiming::Cached;
+            self.effect(what, || if is_cached { Object::Mapping } else { object }, stamp);
         }
         Doer { process: self.process, stamp, event: self.world.now }
     }
@@ -256,7 +257,7 @@ impl ProcessHost<'_> {
     #[inline(always)]
     fn sync_inode(&mut self, started: StartedCall, ino: Ino, only: Option<Range<u64>>) -> Result<(), DiskError> {
         self.local += started.time;
-        self.effect(EffectKind::Sync, Object::File(ino), self.local);
+        self.effect(EffectKind::Sync, || Object::File(ino), self.local);
         if started.is_faulty {
             self.fail_first_sync(ino)?;
         }

@@ -46,6 +46,7 @@ mod peek;
 mod points;
 mod process;
 pub mod queue;
+mod receiving;
 mod sending;
 mod server_starts;
 mod servers;

@@ -152,9 +152,9 @@ impl<'w> ProcessHost<'w> {
     /// Called for each effect: lists it if asked to, and counts it for a waiting crash, which may
     /// occur just before it.
     #[inline]
-    pub(crate) fn effect(&mut self, what: EffectKind, object: Object<'_>, stamp: u64) {
+    pub(crate) fn effect<'o>(&mut self, what: EffectKind, object: impl FnOnce() -> Object<'o>, stamp: u64) {
         if self.awaits_crash {
-            self.world.follow_effect(self.process, what, object, stamp);
+            self.world.follow_effect(self.process, what, object(), stamp);
             self.count_down(what, stamp);
         }
         if self.world.effects.is_some() {
@@ -259,7 +259,7 @@ impl Host for ProcessHost<'_> {
             let sent = Note::Sent { at, to, protocol, identity: identity.0, origin };
             self.world.narrate(self.event, sent);
         }
-        self.effect(EffectKind::Send, Object::Message(to, &*payload), self.local);
+        self.effect(EffectKind::Send, || Object::Message(to, &*payload), self.local);
         if self.world.work.counts_messages {
             self.world.follow_message(self.node, self.local);
         }

@@ -86,7 +86,7 @@ pub struct World {
     /// A message travels as bytes if its identity has none of these bits.
     pub(crate) codec_mask: u64,
     /// A reused buffer for encoding messages.
-    scratch: Vec<u8>,
+    pub(crate) scratch: Vec<u8>,
 }
 
 impl World {
@@ -400,24 +400,13 @@ impl World {
         if self.trace.narrates() {
             self.narrate_message(event, &message);
         }
-        let as_bytes = identity.0 & self.codec_mask == 0 && fits;
-        if as_bytes && self.codec_mask == 0 {
-            self.follow_other_builds(&message);
-        }
-        let payload = message.payload;
         self.deliveries += 1;
+        let as_bytes = identity.0 & self.codec_mask == 0 && fits;
         let mut host = ProcessHost::new(self, to, event, identity);
-        if host.awaits_crash {
-            host.world.follow_delivery(from, to, &*payload);
-        }
-        let result = if as_bytes {
-            let bytes = std::mem::take(&mut host.world.scratch);
-            let written = (!host.world.plan.other_builds.is_empty()).then(|| payload.describe().layout);
-            let result = host.run(|host| cell.deliver_checked(from, (protocol, &bytes), written, host));
-            host.world.scratch = bytes;
-            result
+        let result = if as_bytes | host.awaits_crash {
+            host.deliver_with_care(&mut *cell, message, as_bytes)
         } else {
-            host.run(|host| cell.deliver(from, payload, host))
+            host.run(|host| cell.deliver(from, message.payload, host))
         };
         let mut local = host.end();
         if self.net.is_slow() {
