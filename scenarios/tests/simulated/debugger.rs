@@ -24,7 +24,9 @@ impl Terminal {
         let (width, height) = (width.to_string(), height.to_string());
         let started = terminal.tmux(&["new-session", "-d", "-x", &width, "-y", &height, "sh"]);
         assert!(started.status.success(), "{}", String::from_utf8_lossy(&started.stderr));
-        terminal.keys(&[&format!("cd '{}' && PS1='shell> ' && clear", root().display()), "Enter"]);
+        terminal.keys(&[&format!("cd '{}' && PS1=shell'> ' && clear", root().display()), "Enter"]);
+        // A command that is typed ahead leaves the prompt on the first line of its output.
+        terminal.wait("shell>");
         terminal.keys(&[&format!("{command}; echo \"exit $?\""), "Enter"]);
         Some(terminal)
     }
