@@ -3,9 +3,8 @@
 use crate::disk::footprint::{CHANGE_BYTES, index_bytes};
 use crate::disk::{Doer, FileSystem, Growth, Ino};
 use crate::draw::{Identity, Purpose, Step};
-use crate::effect::EffectKind;
+use crate::effect::{EffectKind, Object};
 use crate::inject::disk::{Operation, Refusal};
-use crate::inject::points::Object;
 use crate::process::{Handle, Process};
 use crate::span::FOREVER;
 use crate::span::Span;

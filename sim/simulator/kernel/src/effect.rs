@@ -1,6 +1,7 @@
 //! A list of the effects of handlers, for tools that crash a process between any two of them.
 
-use contract::{ProcessId, Time};
+use crate::disk::Ino;
+use contract::{Payload, ProcessId, Time};
 
 /// What a handler did to the world.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -65,4 +66,14 @@ pub struct Effect {
     pub event: u64,
     /// A description; empty if the run is not narrated.
     pub text: String,
+}
+
+/// What an effect is done to.
+#[derive(Clone, Copy)]
+pub(crate) enum Object<'a> {
+    Message(ProcessId, &'a dyn Payload),
+    File(Ino),
+    Names,
+    /// Stores to a mapped file. They reach the kernel in batches that depend on other calls, so they are no points.
+    Mapping,
 }

@@ -1,10 +1,9 @@
 //! The kernel's implementation of `Host`, for the running handler. Disk calls are in [`crate::disk_calls`].
 
 use crate::draw::{Identity, Purpose, Step, hits, name_hash};
-use crate::effect::{Effect, EffectKind};
+use crate::effect::{Effect, EffectKind, Object};
 use crate::event::{DeferredCrash, Event, Message};
 use crate::fault::FaultKind;
-use crate::inject::points::Object;
 use crate::lowered::{Lowering, constant};
 use crate::note::Note;
 use crate::world::World;

@@ -11,7 +11,7 @@ mod crash;
 pub mod disk;
 mod network;
 mod pace;
-pub(crate) mod points;
+mod points;
 mod process;
 mod version_skew;
 

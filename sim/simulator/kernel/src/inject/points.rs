@@ -1,8 +1,7 @@
 //! Crashes a process at its [crash points](crate::points). Each such crash is an occurrence of one of the faults.
 
 use super::Occurrence;
-use crate::disk::Ino;
-use crate::effect::EffectKind;
+use crate::effect::{EffectKind, Object};
 use crate::event::Event;
 use crate::fault::FaultKind;
 use crate::points::{AimedCrash, Deed, Harm, PointCoverage, Points, Sighting, Trail, text};
@@ -11,16 +10,6 @@ use contract::{Payload, ProcessId};
 
 /// One interruption in this many is a power loss, if the disk has nothing to lose. Peers then hear no reset.
 const SILENT: u64 = 4;
-
-/// What an effect is done to.
-#[derive(Clone, Copy)]
-pub(crate) enum Object<'a> {
-    Message(ProcessId, &'a dyn Payload),
-    File(Ino),
-    Names,
-    /// Stores to a mapped file. They reach the kernel in batches that depend on other calls, so they are no points.
-    Mapping,
-}
 
 impl World {
     /// The crash points of the run so far; `None` if no fault aims at them.
