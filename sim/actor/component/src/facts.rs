@@ -145,7 +145,7 @@ macro_rules! facts {
     ($(#[$meta:meta])* $vis:vis enum $name:ident {
         $($(#[$variant_meta:meta])* $variant:ident
             $({ $($(#[$field_meta:meta])* $field_vis:vis $field:ident: $type:ty),* $(,)? })?
-            = $kind:literal $(as $meaning:ident)? $(,)?)+
+            = $kind:literal $(as $meaning:ident)?),+ $(,)?
     }) => {
         $(#[$meta])*
         #[derive(Clone, Debug, PartialEq, Eq)]

@@ -269,9 +269,9 @@ impl<C: Client> Service for Driver<C> {
             let all = self.client.fallbacks();
             let next = all.iter().skip_while(|other| **other != to).nth(1).or(all.first()).copied().unwrap_or(to);
             if is_impatient {
-                self.give_up(id, next, question, ctx)
+                self.give_up(id, next, question, ctx);
             } else {
-                self.ask(id, next, question, ctx)
+                self.ask(id, next, question, ctx);
             }
             return Ok(());
         };

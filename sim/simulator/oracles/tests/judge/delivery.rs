@@ -89,10 +89,10 @@ fn a_violation_and_a_wait_name_their_message() {
 fn pending(before: &str, later: &str) -> Option<String> {
     let mut oracle = (kind("delivery").make)();
     for line in before.lines().chain(["sim system.healed"]).chain(later.lines()) {
-        let (process, fact) = line.trim().split_once(' ').unwrap();
+        let (process, fact) = line.trim().split_once(' ').expect("a process and a fact");
         let mut seen = observed(&format!("x {fact}")).remove(0);
         seen.process = contract::ProcessId(process.as_bytes()[0].into());
-        oracle.observe(&seen).unwrap();
+        oracle.observe(&seen).expect("the history is valid");
     }
     oracle.pending()
 }

@@ -206,7 +206,7 @@ impl FaultEntry {
     pub fn drawn(&self, slot: &FaultSpec) -> FaultEntry {
         let mut scheduled = FaultEntry {
             targets: slot.targets.clone(),
-            every: Some(slot.every).filter(|_| !slot.aims_at_points()),
+            every: (!slot.aims_at_points()).then_some(slot.every),
             lasts: Some(slot.lasts),
             limit: (slot.limit < u32::MAX).then_some(slot.limit),
             occurrences: slot.occurrences.as_deref().cloned(),

@@ -61,7 +61,7 @@ impl Exposure {
         match &*seen.mark.kind {
             "delivery.acked" => self.enqueued.push(seen.at),
             "delivery.received" | "delivery.recovered" | "delivery.drained" | "delivery.listed" => {
-                self.last_dequeued = Some(seen.at)
+                self.last_dequeued = Some(seen.at);
             }
             CHECKED if self.counts_steps => self.last_dequeued = Some(seen.at),
             COMPLETE if self.counts_steps => {
