@@ -52,6 +52,7 @@ mod server_starts;
 mod servers;
 pub mod settings;
 mod span;
+mod start_order;
 mod steps;
 mod syscall;
 mod tmpfs;

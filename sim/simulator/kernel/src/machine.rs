@@ -188,6 +188,10 @@ impl Machine for ProcessHost<'_> {
         faults.filter(|it| it.has(DiskEffect::Full, self.local)).map(|full| full.room).min().unwrap_or(u64::MAX)
     }
 
+    fn is_awaited(&self) -> bool {
+        self.world.awaited_nodes().any(|node| node == self.node)
+    }
+
     fn is_healed(&self) -> bool {
         self.world.work.is_healed
     }

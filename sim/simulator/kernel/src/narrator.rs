@@ -253,6 +253,9 @@ impl Machine for Narrator<'_, '_> {
     fn room_left(&self) -> u64 {
         self.host.room_left()
     }
+    fn is_awaited(&self) -> bool {
+        self.host.is_awaited()
+    }
     fn is_healed(&self) -> bool {
         self.host.is_healed()
     }

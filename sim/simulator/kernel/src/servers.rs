@@ -4,6 +4,7 @@
 //! also fail only until a peer is up or a port is free, so it is never given up. It waits ever longer instead.
 
 use crate::disk::FileSystem;
+use crate::start_order::StartOrder;
 use crate::work::is_success;
 use contract::{Mark, NodeId, ProcessId};
 use std::collections::BTreeMap;
@@ -20,6 +21,7 @@ pub type DiskTemplates = BTreeMap<NodeId, Arc<FileSystem>>;
 #[derive(Clone, Default)]
 pub(crate) struct Servers {
     pub templates: DiskTemplates,
+    pub start_order: StartOrder,
     /// Only the servers that back off have an entry.
     pub loops: BTreeMap<ProcessId, RestartLoop>,
     /// The length of the liveness phase, and its end once that is known.
@@ -42,6 +44,7 @@ pub(crate) struct RestartLoop {
 impl Servers {
     /// Healing may have removed the cause, so the waits begin short again.
     pub fn heal(&mut self, now: u64) {
+        self.start_order = StartOrder::default();
         self.deadline = Some(now.saturating_add(self.liveness));
         for it in self.loops.values_mut() {
             it.waited = 0;

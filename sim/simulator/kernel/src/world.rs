@@ -476,6 +476,9 @@ impl World {
     }
 
     fn boot(&mut self, process: ProcessId, after: u32) {
+        if self.waits_for_others(self.processes[process].node) {
+            return;
+        }
         let state = &mut self.processes[process];
         let node = &mut self.nodes[state.node];
         // Healing and the operator schedule boots too, so several may be queued. Only the first one counts.

@@ -41,11 +41,13 @@ pub struct InodeId {
     pub is_in_memory: bool,
 }
 
-/// The mode of a file, and its times since the Unix epoch.
+/// The mode and the owner of a file, and its times since the Unix epoch.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Attributes {
     /// `None` stands for the default permissions.
     pub permissions: Option<u32>,
+    /// The user and the group. `None` stands for those with which the node starts its programs.
+    pub owner: Option<[u32; 2]>,
     /// `btime`.
     pub created: Duration,
     /// `atime`.

@@ -46,6 +46,10 @@ pub trait Machine {
     fn is_healed(&self) -> bool {
         false
     }
+    /// Whether others wait for this node to report that it is [healthy](crate::program::HEALTHY).
+    fn is_awaited(&self) -> bool {
+        false
+    }
     /// The mode, times and link count of a file.
     fn inode_metadata(&mut self, _inode: InodeId) -> InodeMetadata {
         InodeMetadata::default()

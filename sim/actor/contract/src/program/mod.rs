@@ -2,9 +2,13 @@
 
 mod application;
 mod checkpoints;
+mod image;
+mod start;
 
 pub use application::{Application, FinalCheck, Main};
 pub use checkpoints::Checkpoints;
+pub use image::{Container, Image, Inode};
+pub use start::{HEALTHY, Start};
 
 use crate::plan::{Core, Role, RoleKind};
 use std::collections::BTreeMap;
@@ -42,6 +46,10 @@ pub struct Executable {
     /// Where its `files` were copied from, by their paths on a node.
     pub sources: BTreeMap<String, PathBuf>,
     pub application: Application,
+    /// The key `image`. With it, `path` is not a file of this machine.
+    pub container: Option<Container>,
+    pub start: Start,
+    pub aliases: Vec<String>,
     pub checkpoints: Checkpoints,
 }
 
@@ -57,6 +65,9 @@ impl Executable {
             draws: BTreeMap::new(),
             sources: BTreeMap::new(),
             application: Application::default(),
+            container: None,
+            start: Start::default(),
+            aliases: Vec::new(),
             checkpoints: Checkpoints::default(),
         }
     }

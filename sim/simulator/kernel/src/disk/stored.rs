@@ -23,11 +23,13 @@ struct StoredDisk {
     is_metered: bool,
 }
 
+/// The permissions, the owner, and the times of creation, access, modification and change.
+type StoredAttributes = (Option<u32>, Option<[u32; 2]>, [Duration; 4]);
+
 #[derive(Serialize, Deserialize)]
 struct StoredInode {
     body: StoredBody,
-    /// The permissions, and the times of creation, access, modification and change.
-    attributes: Option<(Option<u32>, [Duration; 4])>,
+    attributes: Option<StoredAttributes>,
     links: u32,
     created: u64,
     shared: bool,
@@ -113,8 +115,8 @@ impl StoredInode {
             Body::Directory(entries) => StoredBody::Directory(entries.clone()),
         };
         let attributes =
-            attributes.as_deref().map(|&Attributes { permissions, created, accessed, modified, changed }| {
-                (permissions, [created, accessed, modified, changed])
+            attributes.as_deref().map(|&Attributes { permissions, owner, created, accessed, modified, changed }| {
+                (permissions, owner, [created, accessed, modified, changed])
             });
         (pending.is_empty() && blemishes.is_empty()).then_some(StoredInode { body, attributes, links, created, shared })
     }
@@ -125,8 +127,8 @@ impl StoredInode {
             StoredBody::File(index) => Body::File(index.restore(pages)?),
             StoredBody::Directory(entries) => Body::Directory(entries),
         };
-        let attributes = attributes.map(|(permissions, [created, accessed, modified, changed])| {
-            Box::new(Attributes { permissions, created, accessed, modified, changed })
+        let attributes = attributes.map(|(permissions, owner, [created, accessed, modified, changed])| {
+            Box::new(Attributes { permissions, owner, created, accessed, modified, changed })
         });
         Some(Inode { attributes, links, created, shared, ..Inode::new(body) })
     }

@@ -37,6 +37,7 @@ impl World {
     pub(crate) fn follow_work(&mut self, process: ProcessId, mark: &Mark, at: u64) {
         if let Some(servers) = &mut self.servers {
             servers.follow_mark(process, mark);
+            self.follow_start(self.topology.node_of(process), &mark.kind, at.max(self.now));
         }
         if self.work.held_faults.is_some() && is_success(mark) {
             self.release_faults(process, at.max(self.now));

@@ -24,7 +24,7 @@ pub struct Inodes {
 }
 
 pub(super) fn created_at(time: Duration) -> Attributes {
-    Attributes { permissions: None, created: time, accessed: time, modified: time, changed: time }
+    Attributes { permissions: None, owner: None, created: time, accessed: time, modified: time, changed: time }
 }
 
 impl Os {

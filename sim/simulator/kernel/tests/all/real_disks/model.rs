@@ -116,6 +116,7 @@ impl Model {
 /// What the step `chmod` sets.
 pub const PRIVATE: Attributes = Attributes {
     permissions: Some(0o600),
+    owner: None,
     created: Duration::ZERO,
     accessed: Duration::ZERO,
     modified: Duration::ZERO,

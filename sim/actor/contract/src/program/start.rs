@@ -1,0 +1,18 @@
+//! When the nodes of a role start.
+
+/// The kind of the fact with which a node says that others may start.
+pub const HEALTHY: &str = "system.healthy";
+
+/// The keys `depends_on`, `health` and `once`.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct Start {
+    /// The roles that must be healthy, or have ended, before this one starts.
+    pub depends_on: Vec<String>,
+    /// A shell command that passes once the node serves.
+    pub health: Option<String>,
+    /// Whether its program runs only in the set-up, and to its end.
+    pub is_once: bool,
+    /// Whether this is the set-up, whose disks all seeds begin with.
+    pub is_set_up: bool,
+}
