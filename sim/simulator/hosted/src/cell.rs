@@ -10,6 +10,7 @@ use crate::setup::{Code, Setup};
 use contract::cell::{self, Blueprint, Cell, Stop};
 use contract::machine::{Conditions, Notice};
 use contract::plan::RoleKind;
+use contract::program::Application;
 use contract::report::{PacketKind, TcpSegment, Wait};
 use contract::timer::Alarm;
 use contract::{Duration, Halt, Host, Inbox as _, Mark, Payload, ProcessId, Protocol, Time};
@@ -43,7 +44,7 @@ impl Blueprint for Program {
         };
         let state = RefCell::new(State::Recorded(Tape::default()));
         let mut hosted = Hosted { boot, state, generation: 0, armed: None, awaits_healing: false };
-        if self.0.kind == RoleKind::Workload {
+        if self.0.kind == RoleKind::Workload || self.0.application().is_some_and(Application::takes_steps) {
             host.mark(Mark::new(oracles::convergence::BEGAN));
         }
         hosted.turn(Input::Time, host)?;

@@ -290,9 +290,7 @@ impl Outside {
     /// See [`Machine::note_socket_change`].
     #[inline]
     pub fn note_socket_change(&mut self, sent: u64) {
-        if let Some(machine) = self.host.get().and_then(|host| host.machine()) {
-            machine.note_socket_change(sent);
-        }
+        self.tell_machine(|machine| machine.note_socket_change(sent));
     }
 
     pub fn mark(&mut self, mark: Mark) {
@@ -350,6 +348,19 @@ impl Outside {
             return 0;
         }
         self.number("machine", |host| Ok(host.machine().map_or(0, ask))).unwrap_or_default()
+    }
+
+    /// Asks the simulated machine for a list. A real host has an empty one.
+    pub fn ask_machine_for_list(&mut self, ask: impl Fn(&dyn Machine) -> Vec<u64>) -> Vec<u64> {
+        let len = self.ask_machine(|machine| ask(machine).len() as u64) as usize;
+        (0..len).map(|nth| self.ask_machine(|machine| ask(machine)[nth])).collect()
+    }
+
+    /// Tells the simulated machine something, unless this is a replay.
+    pub fn tell_machine(&mut self, tell: impl FnOnce(&mut dyn Machine)) {
+        if let Some(machine) = self.host.get().and_then(|host| host.machine()) {
+            tell(machine);
+        }
     }
 
     /// Makes a disk call that only a simulated machine has; `None` on a real host.
@@ -451,9 +462,7 @@ impl Outside {
     }
 
     pub fn set_attributes(&mut self, inode: InodeId, attributes: Attributes, update: Update) {
-        if let Some(machine) = self.host.get().and_then(|host| host.machine()) {
-            machine.set_attributes(inode, attributes, update);
-        }
+        self.tell_machine(|machine| machine.set_attributes(inode, attributes, update));
     }
 
     /// Syncs some bytes of a file, or all of them where that is not possible.

@@ -15,6 +15,7 @@
 //! | what reports learn about a run | `note.rs`, `narrator.rs` |
 //! | why a seed repeats its run | `draw.rs` |
 
+mod bookmarks;
 pub mod clock;
 mod details;
 pub mod disk;

@@ -11,7 +11,7 @@ use crate::tmpfs::Tmpfs;
 use crate::world::World;
 use contract::cell::Blueprint;
 use contract::disk::Storage;
-use contract::machine::{Attributes, Conditions, DiskTiming, InodeId, InodeMetadata, Machine, Update};
+use contract::machine::{Attributes, Claim, Conditions, DiskTiming, InodeId, InodeMetadata, Machine, Update};
 use contract::{DiskError, Duration, File, Halt, ProcessId, Time, Wall};
 use std::ops::Range;
 
@@ -194,6 +194,27 @@ impl Machine for ProcessHost<'_> {
 
     fn is_healed(&self) -> bool {
         self.world.work.is_healed
+    }
+
+    fn set_bookmark(&mut self, numbers: &[u64]) {
+        // So a crash can fall between the last effect of a step and its acknowledgement.
+        self.local += 1;
+        self.world.work.bookmarks.set(self.process, self.world.now, self.local, numbers);
+    }
+
+    fn bookmark(&self) -> &[u64] {
+        self.world.work.bookmarks.latest(self.process)
+    }
+
+    fn claim(&mut self, claim: Claim) {
+        let claimants = self.world.work.claims.entry(claim).or_default();
+        if !claimants.contains(&self.process) {
+            claimants.push(self.process);
+        }
+    }
+
+    fn claimants(&self, claim: Claim) -> &[ProcessId] {
+        self.world.work.claims.get(&claim).map_or(&[], Vec::as_slice)
     }
 
     fn note_socket_change(&mut self, sent: u64) {

@@ -8,7 +8,7 @@ use crate::syscall::ProcessHost;
 use crate::world::World;
 use contract::disk::{Space, Stat, Storage};
 use contract::host::{Identity, Liveness};
-use contract::machine::{Attributes, Conditions, DiskTiming, InodeId, InodeMetadata, Machine, Update};
+use contract::machine::{Attributes, Claim, Conditions, DiskTiming, InodeId, InodeMetadata, Machine, Update};
 use contract::report::ProcessEvent;
 use contract::step::Steps;
 use contract::timer::Alarm;
@@ -258,6 +258,18 @@ impl Machine for Narrator<'_, '_> {
     }
     fn is_healed(&self) -> bool {
         self.host.is_healed()
+    }
+    fn set_bookmark(&mut self, numbers: &[u64]) {
+        self.host.set_bookmark(numbers);
+    }
+    fn bookmark(&self) -> &[u64] {
+        self.host.bookmark()
+    }
+    fn claim(&mut self, claim: Claim) {
+        self.host.claim(claim);
+    }
+    fn claimants(&self, claim: Claim) -> &[ProcessId] {
+        self.host.claimants(claim)
     }
     fn note_socket_change(&mut self, sent: u64) {
         self.host.note_socket_change(sent);

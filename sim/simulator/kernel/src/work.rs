@@ -1,9 +1,11 @@
 //! The state of the clients' work. `inject/pace.rs` drives it.
 
+use crate::bookmarks::Bookmarks;
 use crate::effect::Cut;
 use crate::points::Points;
 use contract::history::{COMPLETE, Outcome};
-use contract::{Mark, NodeId};
+use contract::machine::Claim;
+use contract::{Mark, NodeId, ProcessId};
 use std::collections::{BTreeMap, BTreeSet};
 
 /// What the clients have done so far.
@@ -29,6 +31,8 @@ pub(crate) struct Work {
     pub cuts: BTreeMap<(u32, u64), Cut>,
     /// `None` unless a fault aims at crash points.
     pub points: Option<Box<Points>>,
+    pub bookmarks: Bookmarks,
+    pub claims: BTreeMap<Claim, Vec<ProcessId>>,
 }
 
 /// What may happen once while the faults are rationed.

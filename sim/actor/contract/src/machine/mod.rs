@@ -50,6 +50,15 @@ pub trait Machine {
     fn is_awaited(&self) -> bool {
         false
     }
+    /// Replaces the node's bookmark, which says how far it has come in its steps. It outlasts every fault, but a crash
+    /// undoes this call if it undoes the facts that are reported with it.
+    fn set_bookmark(&mut self, numbers: &[u64]);
+    /// The numbers of the latest bookmark; none before the first.
+    fn bookmark(&self) -> &[u64];
+    /// Records something about this node for the rest of the run.
+    fn claim(&mut self, claim: Claim);
+    /// The nodes that have made a claim, in the order in which they did.
+    fn claimants(&self, claim: Claim) -> &[ProcessId];
     /// The mode, times and link count of a file.
     fn inode_metadata(&mut self, _inode: InodeId) -> InodeMetadata {
         InodeMetadata::default()
@@ -60,6 +69,20 @@ pub trait Machine {
     fn first_use_of_disk(&mut self, now: Duration) -> Duration {
         now
     }
+}
+
+/// What the simulated Linux of one node tells those of the others.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+#[non_exhaustive]
+pub enum Claim {
+    /// A program has bound this TCP port.
+    Port(u16),
+    /// It has bound the port for all addresses.
+    OpenPort(u16),
+    /// It has reached another node through this port of `localhost`.
+    BorrowedPort(u16),
+    /// It has reported `setup_complete`, as the Antithesis SDKs do.
+    SetupComplete,
 }
 
 /// What the seed may vary in a program.

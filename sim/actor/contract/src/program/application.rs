@@ -12,6 +12,8 @@ pub struct Application {
     pub project: Option<OsString>,
     /// What the node runs.
     pub main: Main,
+    /// The shell command of each step.
+    pub step: Option<String>,
     /// What it runs once the faults are healed.
     pub finally: Option<FinalCheck>,
     /// The time after which an attempt at a step or a final check is killed.
@@ -28,9 +30,7 @@ pub enum Main {
     Path,
     /// A shell command, once for each start.
     Command(String),
-    /// A shell command, once for each step.
-    Step(String),
-    /// The node only waits for its final check.
+    /// Nothing but its steps and its final check.
     Idle,
 }
 
@@ -46,7 +46,13 @@ pub struct FinalCheck {
 impl Application {
     /// Every shell command of the role.
     pub fn commands(&self) -> impl Iterator<Item = &str> {
-        let main = if let Main::Command(text) | Main::Step(text) = &self.main { Some(text.as_str()) } else { None };
-        main.into_iter().chain(self.finally.iter().map(|check| check.command.as_str()))
+        let main = if let Main::Command(text) = &self.main { Some(text) } else { None };
+        let finally = self.finally.iter().map(|check| &check.command);
+        main.into_iter().chain(&self.step).chain(finally).map(String::as_str)
+    }
+
+    /// Whether the simulator takes steps on its nodes, which makes even a server a client.
+    pub fn takes_steps(&self) -> bool {
+        self.step.is_some()
     }
 }

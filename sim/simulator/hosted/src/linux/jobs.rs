@@ -1,13 +1,14 @@
 //! Runs the commands `step` and `finally` as init would run a job, and reports their facts.
 //!
 //! A node has one job at a time. Its processes are unrelated to the node's own program, and end with its shell.
+//! A server that takes steps keeps a bookmark, so that it goes on with the same step after a crash.
 
-use super::Os;
 use super::error_lines::{error_lines, error_shape};
 use super::ids::Handle;
 use super::process::{Exit, State};
 use super::replies::{Ends, Refusal, Replies};
 use super::steps::Drawn;
+use super::{End, Os};
 use crate::setup::Command;
 use contract::history::{COMPLETE, INVOKE, Outcome};
 use contract::plan::RoleKind;
@@ -15,6 +16,7 @@ use contract::program::{Application, Main};
 use contract::{Duration, Mark, Time, Value};
 use scenario::template::fill_step;
 use scenario::{CHECKED, NodeLog};
+use std::collections::BTreeMap;
 
 /// Seven digits keep an id apart from the ports, process ids and sizes in a log.
 const FIRST_ID: u64 = 7_000_000;
@@ -97,20 +99,28 @@ impl Os {
 
     /// Returns the node's own program. Without one, its first process has no thread and stands for init.
     pub fn boot(&mut self) -> Option<Command> {
-        match self.application().main {
-            Main::Path | Main::Command(_) => return Some(self.setup.command()),
-            Main::Step(_) => self.schedule_step(FIRST_PAUSE),
-            Main::Idle if self.setup.kind == RoleKind::Workload => self.outside.mark(Mark::new("workload.done")),
-            Main::Idle => {}
+        let has_program = matches!(self.application().main, Main::Path | Main::Command(_));
+        if self.application().step.is_some() {
+            self.resume_steps();
+        } else if !has_program && self.setup.kind == RoleKind::Workload {
+            self.outside.mark(Mark::new("workload.done"));
+        }
+        if has_program {
+            return Some(self.setup.command());
         }
         self.threads.end(self.threads.current);
         None
     }
 
-    /// Ends what the node's program has left. A final check may still run afterwards.
+    /// Ends what the node's program has left. Steps and a final check may still run afterwards.
     pub(super) fn end_all_threads(&mut self) {
-        self.jobs.phase = Phase::Idle;
-        if self.setup.application().is_none_or(|it| it.finally.is_none()) {
+        self.jobs.phase = match std::mem::take(&mut self.jobs.phase) {
+            _ if !matches!(self.end, Some(End::Succeeded)) => Phase::Idle,
+            Phase::Running(Job::FinalCheck, _) | Phase::Waiting(Job::FinalCheck, _) => Phase::Idle,
+            Phase::Running(step, _) => Phase::Waiting(step, self.outside.now + FIRST_PAUSE),
+            phase => phase,
+        };
+        if self.setup.application().is_none_or(|it| it.finally.is_none() && !it.takes_steps()) {
             return self.threads.end_all();
         }
         for thread in Vec::from_iter(self.threads.living()) {
@@ -124,6 +134,27 @@ impl Os {
 
     pub(super) fn schedule_final_check(&mut self) {
         self.jobs.phase = Phase::Waiting(Job::FinalCheck, self.outside.now);
+    }
+
+    /// Goes on where the previous incarnation has ended, if there was one.
+    fn resume_steps(&mut self) {
+        let bookmark = self.outside.ask_machine_for_list(|machine| machine.bookmark().to_vec());
+        let [begun, replaced, ref open @ ..] = bookmark[..] else { return self.schedule_step(FIRST_PAUSE) };
+        (self.steps.begun, self.steps.replaced) = (begun, replaced);
+        let [id, ref numbers @ ..] = *open else { return self.schedule_step(FIRST_PAUSE) };
+        let draws = self.setup.draws().map(|(name, _)| name.clone()).zip(numbers.iter().copied()).collect();
+        self.print(format!("stormproof: step {id} will be retried: its node has restarted\n").as_bytes());
+        self.invoke_step(id);
+        let job = Job::Step { id, command: self.step_command(id, draws), failures: 0 };
+        self.jobs.phase = Phase::Waiting(job, self.outside.now + FIRST_PAUSE);
+    }
+
+    /// `open` has the id and the draws of a step that has yet to succeed.
+    fn keep_place(&mut self, open: &[u64]) {
+        if self.setup.kind == RoleKind::System {
+            let numbers = [&[self.steps.begun, self.steps.replaced], open].concat();
+            self.outside.tell_machine(|machine| machine.set_bookmark(&numbers));
+        }
     }
 
     fn schedule_step(&mut self, pause: Duration) {
@@ -166,15 +197,24 @@ impl Os {
     }
 
     fn begin_step_job(&mut self) -> Job {
-        let Drawn { step, id, mut draws } = self.draw_step();
+        let Drawn { step, id, draws } = self.draw_step();
         let id = FIRST_ID + id;
-        draws.insert("id".to_owned(), id);
-        let Main::Step(text) = &self.application().main else { unreachable!("only `step` schedules steps") };
-        let command = fill_step(text, Some(&draws)).expect("the scenario's reader has checked the command");
+        self.keep_place(&Vec::from_iter([id].into_iter().chain(draws.values().copied())));
+        let command = self.step_command(id, draws);
         self.outside.describe_step(step, &Vec::from_iter(command.split_whitespace()).join(" "));
-        self.outside.mark(Mark::new(INVOKE).with("id", id).with("action", "step").with("input", id));
+        self.invoke_step(id);
         self.outside.mark(Mark::new("delivery.sent").with("message", id.to_string()));
         Job::Step { id, command, failures: 0 }
+    }
+
+    fn step_command(&self, id: u64, mut draws: BTreeMap<String, u64>) -> String {
+        draws.insert("id".to_owned(), id);
+        let text = self.application().step.as_ref().expect("only `step` schedules steps");
+        fill_step(text, Some(&draws)).expect("the scenario's reader has checked the command")
+    }
+
+    fn invoke_step(&mut self, id: u64) {
+        self.outside.mark(Mark::new(INVOKE).with("id", id).with("action", "step").with("input", id));
     }
 
     /// Keeps the output of a final check.
@@ -228,6 +268,9 @@ impl Os {
 
     /// A refused step may have taken effect, and its command would not send it again. So it is not retried.
     fn complete_step(&mut self, id: u64, refusal: Option<Refusal>) {
+        let is_outage = refusal.as_ref().is_some_and(|it| it.is_outage);
+        self.steps.replaced += u64::from(is_outage);
+        self.keep_place(&[]);
         if let Some(refusal) = &refusal {
             self.print(format!("stormproof: step {id} is not acknowledged: {refusal}\n").as_bytes());
         } else if self.application().acknowledges {
@@ -239,10 +282,9 @@ impl Os {
         self.outside.mark(completed.with("output", Value::List(Vec::new())));
         let mut pause = nth_wait(&PAUSES, self.entropy.below(PAUSES.len()));
         // A new step takes its place, so that a server that never comes back stalls the run.
-        if refusal.is_some_and(|it| it.is_outage) {
+        if is_outage {
             pause = nth_wait(&STEP_WAITS, self.jobs.outages);
             self.jobs.outages += 1;
-            self.steps.replaced += 1;
         } else {
             self.jobs.outages = 0;
         }

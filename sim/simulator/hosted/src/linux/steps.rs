@@ -32,7 +32,7 @@ pub(super) struct Drawn {
 /// How far a node has come in the steps of its workload.
 pub(super) struct Workload {
     mix: StepMix,
-    begun: u64,
+    pub begun: u64,
     /// This many of them do not count, because a server was unavailable.
     pub replaced: u64,
     /// A step from `/dev/steps` and the process that took it, until its first fact says what it does.

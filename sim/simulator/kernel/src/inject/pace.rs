@@ -50,10 +50,12 @@ impl World {
                 self.work.undisturbed.extend(mark.number("id"));
             }
             self.keep_pace(at.max(self.now), mark.number("id"));
+            self.follow_own_step(process);
         } else if mark.kind == COMPLETE {
             if let Some(id) = mark.number("id") {
                 self.work.undisturbed.remove(&id);
             }
+            self.follow_own_acknowledgement(process, at);
             if self.work.is_bootstrapping && mark.text("outcome") == Some(Outcome::Ok.word()) {
                 self.work.succeed(self.plan.processes[process.0 as usize].node);
             }

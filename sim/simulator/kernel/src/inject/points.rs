@@ -47,6 +47,28 @@ impl World {
         }
     }
 
+    /// A server that takes steps itself holds each from its beginning, although no message brings it the id.
+    pub(super) fn follow_own_step(&mut self, process: ProcessId) {
+        let is_own = !self.work.bookmarks.latest(process).is_empty();
+        let Some(points) = self.work.points.as_deref_mut().filter(|_| is_own) else { return };
+        if let Some(trail) = points.trails.get_mut(&process) {
+            trail.enter(self.processes[process].incarnation);
+            trail.begin(points.steps.latest, self.now);
+        }
+    }
+
+    /// The end of such a step is like a reply: a crash may come just before it, and it may overtake a sync.
+    pub(super) fn follow_own_acknowledgement(&mut self, process: ProcessId, stamp: u64) {
+        let is_own = !self.work.bookmarks.latest(process).is_empty() && self.faults.is_active();
+        let Some(points) = self.work.points.as_deref_mut().filter(|_| is_own) else { return };
+        let is_doomed = points.pending.is_some_and(|crash| crash.victim == process);
+        let Some(trail) = points.trails.get_mut(&process).filter(|_| !is_doomed) else { return };
+        let reply = text::Said { channel: 0, text: b"acknowledged".to_vec() };
+        for sighting in trail.act(Deed::Send(&reply), &points.steps, self.now, |_| None).into_iter().flatten() {
+            self.offer(process, sighting, None, stamp);
+        }
+    }
+
     /// Follows the path or the data of a watched process's disk call.
     #[cold]
     pub(crate) fn follow_disk_call(&mut self, process: ProcessId, bytes: &[u8]) {
@@ -83,11 +105,12 @@ impl World {
             Object::Mapping => return,
         };
         for sighting in trail.act(deed, &points.steps, self.now, |file| disk.path_of(file)).into_iter().flatten() {
-            self.offer(victim, sighting, kind, stamp);
+            self.offer(victim, sighting, Some(kind), stamp);
         }
     }
 
-    fn offer(&mut self, victim: ProcessId, sighting: Sighting, kind: EffectKind, stamp: u64) {
+    /// `kind` is that of the effect after the point, if a script could name it.
+    fn offer(&mut self, victim: ProcessId, sighting: Sighting, kind: Option<EffectKind>, stamp: u64) {
         let slots = self.slots_for(victim, &sighting, stamp);
         let Some(points) = self.work.points.as_deref_mut().filter(|_| !slots.is_empty()) else { return };
         let is_open = points.choice.see(&sighting);
@@ -102,7 +125,7 @@ impl World {
         };
         let Some(slot) = slots.into_iter().find(is_chosen) else { return };
         let process = &self.processes[victim];
-        let cut = points.trails[&victim].cut(kind, points.rests_until.max(process.started));
+        let cut = kind.and_then(|kind| points.trails[&victim].cut(kind, points.rests_until.max(process.started)));
         points.pending = Some(AimedCrash { victim, incarnation: process.incarnation, slot, sighting, cut });
         // A crash one nanosecond earlier undoes this effect and all later ones.
         self.queue.push(stamp.saturating_sub(1).max(self.now), Event::AimedCrash);

@@ -213,6 +213,7 @@ impl World {
             tmpfs.files.cut(victim, now);
         }
         self.marks.cut(victim, now);
+        self.work.bookmarks.cut(victim, now);
         self.queue.revise(|_, event| match event {
             Event::Message(message) if message.from == victim && message.sent > now => Revision::Drop,
             _ => Revision::Keep,
@@ -370,6 +371,7 @@ impl World {
             _ => Revision::Keep,
         });
         self.marks.shift(process, now, moved);
+        self.work.bookmarks.shift(process, now, moved);
         self.shift_socket_changes(process, moved);
     }
 }

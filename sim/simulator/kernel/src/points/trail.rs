@@ -142,6 +142,12 @@ impl Trail {
         Some(Cut { due: latest_at - lead, effect: NextEffect { kind, skipped } })
     }
 
+    /// Follows a step that the process begins itself.
+    pub fn begin(&mut self, step: Step, now: u64) {
+        self.incarnation.take_up(step);
+        (self.incarnation.holds_from_disk, self.incarnation.active_at) = (false, now);
+    }
+
     pub fn hear(&mut self, said: &Said, steps: &Steps, now: u64) {
         let named = steps.named_in(&said.text);
         self.has_seen_id |= named.is_some();

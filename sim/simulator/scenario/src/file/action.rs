@@ -2,7 +2,7 @@
 
 pub use super::slot::Setting;
 
-use super::parse_fault::{check_alternatives, read_nodes, read_schedule};
+use super::parse_fault::{check_alternatives, read_nodes, read_schedule, read_targets};
 use super::procedure::Procedure;
 use super::reader::Section;
 use super::settings::OperatorOptions;
@@ -27,7 +27,7 @@ pub(crate) fn read_action(section: &Section<'_>, scenario: &mut Scenario) -> Opt
     }
     let targets = match procedure {
         Procedure::Run => section.required("target").map(|_| read_commands(section, scenario, "target"))?,
-        _ => read_nodes(section, scenario, "target").unwrap_or_else(|| scenario.system_nodes()),
+        _ => read_targets(section, scenario, None),
     };
     let settings =
         if procedure == Procedure::Reconfigure { read_settings(section, scenario, &targets) } else { Vec::new() };

@@ -44,6 +44,15 @@ pub(super) fn add_groups(top: &Section<'_>, kind: RoleKind, groups: &mut Vec<Nod
     }
 }
 
+/// Notes the roles that `faults = false` spares. The faults are read before the programs, and need to know.
+pub(super) fn spare_groups(top: &Section<'_>, groups: &mut [NodeGroup]) {
+    for group in groups {
+        let program = top.get("program").and_then(|programs| programs.get_ref().get(group.role.name));
+        let stated = program.and_then(|it| it.get_ref().get("faults")?.get_ref().as_bool());
+        group.is_spared = stated == Some(false);
+    }
+}
+
 /// Each step and each restart of an application costs real time, so its runs are short by default. With a `step`, the
 /// faults end with the work.
 pub(super) fn usual_limits(top: &Section<'_>) -> Limits {
@@ -95,12 +104,12 @@ pub(super) fn read(
     };
     check_combination(section, kind);
     let mut application = Application::default();
-    application.main = match (section.get("command"), section.get("step"), section.get("path")) {
-        (Some(value), ..) => Main::Command(command("command", value).unwrap_or_default()),
-        (_, Some(value), _) => Main::Step(command("step", value).unwrap_or_default()),
-        (.., Some(_)) => Main::Path,
+    application.main = match (section.get("command"), section.get("path")) {
+        (Some(value), _) => Main::Command(command("command", value).unwrap_or_default()),
+        (_, Some(_)) => Main::Path,
         _ => Main::Idle,
     };
+    application.step = section.get("step").map(|value| command("step", value).unwrap_or_default());
     application.finally = section.get("finally").and_then(|value| {
         let Some(table) = value.get_ref().as_table() else {
             return Some(FinalCheck { command: command("finally", value)?, lists_received: false });
@@ -122,10 +131,12 @@ fn check_combination(section: &Section<'_>, kind: RoleKind) {
         }
     };
     let has = |key: &str| section.get(key).is_some();
-    if let [first, second, ..] = Vec::from_iter(["path", "command", "step"].into_iter().filter(|key| has(key)))[..] {
-        refuse(second, &format!("cannot be combined with `{first}`"), "give each of them a role of its own");
-    } else if kind == RoleKind::System {
-        refuse("step", "is for a client", "remove this role from `nodes`; `count` in [[workload]] gives more clients");
+    if has("path") {
+        refuse("command", "cannot be combined with `path`", "give each of them a role of its own");
+    }
+    if kind == RoleKind::Workload && (has("path") || has("command")) {
+        let help = "remove this role from [[workload]] to make it a server, or give `step` a role of its own";
+        refuse("step", "cannot run beside the program of a client", help);
     }
     if !has("path") {
         refuse("args", "is only for `path`", "write the arguments in the command");
@@ -155,9 +166,9 @@ pub(super) fn complete(top: &Section<'_>, scenario: &mut Scenario) {
 pub(super) fn write(application: &Application) -> String {
     let mut text = match &application.main {
         Main::Command(command) => format!("command = {}\n", quoted(command)),
-        Main::Step(command) => format!("step = {}\n", quoted(command)),
         Main::Path | Main::Idle => String::new(),
     };
+    text.extend(application.step.iter().map(|command| format!("step = {}\n", quoted(command))));
     if let Some(FinalCheck { command, lists_received }) = &application.finally {
         text += &format!("finally{} = {}\n", if *lists_received { ".received" } else { "" }, quoted(command));
     }

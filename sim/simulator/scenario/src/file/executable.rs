@@ -48,10 +48,7 @@ pub(super) fn with_roles<'r>(registry: &'r Registry, file: &DeTable<'_>) -> Cow<
         }
         let name = intern(name.get_ref());
         let template = registry.role(ROLE).unwrap_or(&UNSUPPORTED);
-        let mut workloads = file.get("workload").and_then(|it| it.get_ref().as_array()).into_iter().flatten();
-        let is_workload = workloads.any(|it| entry(it, "name").and_then(|it| it.get_ref().as_str()) == Some(name));
-        let is_system = file.get("nodes").and_then(|nodes| entry(nodes, name)).is_some()
-            || entry(program, "command").is_some() && !is_workload;
+        let is_system = super::servers::is_server(file, name);
         let role = Role {
             name,
             kind: if is_system { RoleKind::System } else { RoleKind::Workload },

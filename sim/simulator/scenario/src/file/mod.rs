@@ -23,6 +23,7 @@ pub mod parse_fault;
 pub mod procedure;
 pub mod program;
 pub(crate) mod reader;
+mod servers;
 pub(crate) mod settings;
 pub(crate) mod sizes;
 pub mod slot;

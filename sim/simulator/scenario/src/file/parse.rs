@@ -59,6 +59,7 @@ fn read(path: &str, source: &str, top: &Section<'_>) -> Scenario {
     read_knobs(top, &mut groups);
     read_workloads(top, &mut groups);
     application::add_groups(top, RoleKind::Workload, &mut groups);
+    application::spare_groups(top, &mut groups);
     let is_application = application::is_one(top);
     let mut scenario = Scenario {
         path: path.replace('\\', "/"),

@@ -23,7 +23,7 @@ pub(crate) fn read_fault(section: &Section<'_>, scenario: &Scenario) -> Option<F
     refuse(section, kind, "peers", takes_peers, "not a link fault", "leave it out; faults of links have peers:");
     let variant = read_variant(section, kind);
     check_before(section, kind, variant);
-    let mut targets = read_nodes(section, scenario, "target").unwrap_or_else(|| scenario.usual_targets(variant));
+    let mut targets = read_targets(section, scenario, variant);
     let peers = read_peers(section, scenario, kind, &mut targets);
     check_damage(section, scenario, kind, &targets);
     let fault = FaultEntry {
@@ -37,6 +37,26 @@ pub(crate) fn read_fault(section: &Section<'_>, scenario: &Scenario) -> Option<F
     let fault = read_schedule(section, fault);
     check_points(section, &fault);
     Some(fault)
+}
+
+/// Reads the key `target` of a fault or an action.
+pub(super) fn read_targets(section: &Section<'_>, scenario: &Scenario, variant: Option<FaultVariant>) -> Vec<NodeId> {
+    let targets = read_nodes(section, scenario, "target").unwrap_or_else(|| scenario.usual_targets(variant));
+    // A shrunk file may be older than the key, and `keep_within` drops what its scenario no longer allows.
+    if scenario.expect.signature.is_some() {
+        return targets;
+    }
+    let mut spared = scenario.members().filter(|(group, _)| group.is_spared);
+    if let Some(place) = section.key_place("target") {
+        if let Some((group, _)) = spared.find(|(_, nodes)| nodes.iter().any(|node| targets.contains(node))) {
+            let help = "remove it from `target`; to cut others off from it, name it in `peers`".to_owned();
+            section.push(format!("the role `{}` gets no faults", group.role.name), place, "names it", Some(help));
+        }
+    } else if targets.is_empty() && spared.next().is_some() {
+        let help = "count the role to be tested in `nodes`, or name it in `target`".to_owned();
+        section.push("no server gets faults".to_owned(), section.place.clone(), "has no target", Some(help));
+    }
+    targets
 }
 
 fn check_points(section: &Section<'_>, fault: &FaultEntry) {

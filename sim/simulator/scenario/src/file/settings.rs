@@ -350,11 +350,14 @@ repeated! {
         "The executable or `#!` script that each node runs: a path from the scenario's folder, or a name in PATH.";
     command: Form::Text, "A shell command that each node runs, in place of `path` and `args`.";
     step: Form::Text,
-        "A shell command for one client operation, which is retried until it exits with 0. `{{step.id}}` is unique.";
+        "A shell command for one client operation, which is retried until it exits with 0. `{{step.id}}` is unique. \
+         Beside `command`, it runs on the server's own node.";
     finally: Form::Text,
         "A shell command that must pass after healing; or `{ received = COMMAND }`, which prints the ids of the steps \
          that took effect.";
     timeout as Duration: Form::Time, "An attempt at `step` or `finally` is killed after this time; 10s if left out.";
+    faults as bool: Form::Switch,
+        "If false, no fault or action hits this role, as with a managed database. Others can still be cut off from it.";
     other_path: Form::Text, "The executable that a node runs during the fault `version_skew`.";
     mounts: Form::Settings,
         "Files and folders of this machine that an executable may read, as path on the node = path on this machine.";

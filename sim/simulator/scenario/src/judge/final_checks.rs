@@ -84,7 +84,7 @@ impl FinalChecks {
                         node: node.name.clone(),
                         role: node.role,
                         lists_received: check.lists_received,
-                        is_idle: application.main == Main::Idle,
+                        is_idle: application.main == Main::Idle && !application.takes_steps(),
                         latest: None,
                         has_passed: false,
                         early_failure: None,

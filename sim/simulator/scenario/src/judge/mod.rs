@@ -131,8 +131,10 @@ impl Judge {
         let has_programs = plan.processes.iter().any(|process| process.blueprint.initial_files().is_some());
         let Choice { kinds, asked } = Choice::of(scenario, registry, has_programs);
         let commands = scenario.commands();
-        let is_client = |process: &ProcessPlan| {
-            plan.nodes[process.node.0 as usize].kind == RoleKind::Workload && !commands.contains(&process.node)
+        let stepping = scenario.nodes_where(|group, _| group.takes_steps());
+        let is_client = |ProcessPlan { node, .. }: &ProcessPlan| {
+            (plan.nodes[node.0 as usize].kind == RoleKind::Workload || stepping.contains(node))
+                && !commands.contains(node)
         };
         let processes = plan.processes.iter().enumerate();
         let clients: BTreeSet<_> =

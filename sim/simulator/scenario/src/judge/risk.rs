@@ -68,7 +68,7 @@ impl Judge {
         let contacts = self.logs.contacts().find(|(process, _)| *process == server).map(|(_, contacts)| contacts);
         let is_checked = self.final_checks.runs_on(server) || self.activity.sign(server) > Sign::None;
         let expects_work = contacts.is_some_and(|it| it.has_offered()) || (scenario.has_step_command() && !is_checked);
-        match self.logs.has_got_work(server) {
+        match self.logs.has_got_work(server) || self.clients.contains(&server) {
             true => Usage::Worked,
             false if expects_work && self.has_clients() && !scenario.faults.is_empty() => Usage::Idle,
             false => Usage::Alone,

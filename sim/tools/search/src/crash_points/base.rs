@@ -95,6 +95,8 @@ impl<'a> BaseRun<'a> {
             engine.world_mut().take_effects(&mut effects);
         }
         let Finished { verdict, world, .. } = scenario.finish(seed, engine.run());
+        let spared = scenario.spared_nodes();
+        effects.retain(|effect| !spared.contains(&drawn.plan.processes[effect.process.0 as usize].node));
         let boundaries = Boundaries::of(effects, &drawn.plan, world.now());
         Ok(BaseRun { subject, drawn, boundaries, verdict })
     }

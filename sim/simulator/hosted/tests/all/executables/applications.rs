@@ -112,7 +112,7 @@ fn wrong_commands_are_refused_with_their_line() {
         ("program.a.command = '{{step.id}}'", "outside of `step`"),
         ("program.a.finally = ' '", "`finally` is empty"),
         ("program.a.finally.recieved = ':'", "only the key `received`"),
-        ("program.server.step = ':'", "cannot be combined"),
+        ("program.a = { path = 'sh', command = ':' }", "cannot be combined"),
         ("program.server.args = []", "only for `path`"),
     ] {
         ledger(RECORD, "cat ids", more).says(Exit::Usage, "check @/test.toml", &["test.toml:7", expected]);

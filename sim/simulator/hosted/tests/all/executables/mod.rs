@@ -12,6 +12,7 @@ mod locks;
 mod loops;
 mod messages;
 mod overlay;
+mod own_steps;
 mod pages;
 mod points;
 mod races;

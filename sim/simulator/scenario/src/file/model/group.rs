@@ -27,6 +27,8 @@ pub struct NodeGroup {
     /// The optional keys of its `[[workload]]`.
     pub options: WorkloadOptions,
     pub(crate) program: Option<Program>,
+    /// Whether no fault or action may hit its nodes.
+    pub(crate) is_spared: bool,
 }
 
 /// A table `[program.ROLE]`. Copies of a scenario share its contents.
@@ -50,6 +52,7 @@ impl NodeGroup {
             count_least: None,
             options: WorkloadOptions::default(),
             program: None,
+            is_spared: false,
         }
     }
 
@@ -88,6 +91,11 @@ impl NodeGroup {
         let commands = self.executable().into_iter().flat_map(|it| it.application.commands());
         let arguments = self.program.iter().flat_map(|it| &it.spec.args).map(String::as_str);
         commands.chain(self.setup()).chain(arguments).collect()
+    }
+
+    /// Whether the simulator takes steps on its nodes.
+    pub(crate) fn takes_steps(&self) -> bool {
+        self.executable().is_some_and(|it| it.application.takes_steps())
     }
 
     pub(crate) fn is_executable_server(&self) -> bool {

@@ -23,7 +23,7 @@ use crate::programs::prepared;
 use crate::units::Bounds;
 use contract::knobs::Knobs;
 use contract::plan::{Plan, PlanError, Population, RoleKind};
-use contract::program::{Application, Main};
+use contract::program::Application;
 use contract::{Duration, NodeId, Wall};
 use kernel::FaultVariant;
 use std::collections::{BTreeMap, BTreeSet};
@@ -174,7 +174,13 @@ impl Scenario {
 
     /// The targets of a fault or an action that names none. Clients look names up too.
     pub(crate) fn usual_targets(&self, variant: Option<FaultVariant>) -> Vec<NodeId> {
-        if variant == Some(FaultVariant::DnsFailure) { self.nodes_where(|_, _| true) } else { self.system_nodes() }
+        let hits_clients = variant == Some(FaultVariant::DnsFailure);
+        self.nodes_where(|group, _| !group.is_spared && (hits_clients || group.role.kind == RoleKind::System))
+    }
+
+    /// The nodes of the roles that have `faults = false`.
+    pub fn spared_nodes(&self) -> Vec<NodeId> {
+        self.nodes_where(|group, _| group.is_spared)
     }
 
     /// The nodes that start only when the operator runs them.
@@ -213,7 +219,7 @@ impl Scenario {
     }
 
     pub(crate) fn has_step_command(&self) -> bool {
-        self.applications().any(|it| matches!(it.main, Main::Step(_)))
+        self.applications().any(Application::takes_steps)
     }
 
     /// Whether any role has `step` or `finally`, so that the simulator drives the work or checks its results.
@@ -246,7 +252,8 @@ impl Scenario {
         let setup = self.groups.iter().find_map(NodeGroup::setup).and(Some("setup"));
         let finally = self.applications().any(|it| it.finally.is_some()).then_some("finally");
         let holds_faults = self.options.budget.after_first_success == Some(true);
-        setup.or(finally).or(holds_faults.then_some("budget.after_first_success"))
+        let step = self.groups.iter().any(|it| it.takes_steps() && it.is_executable_server()).then_some("step");
+        setup.or(finally).or(step).or(holds_faults.then_some("budget.after_first_success"))
     }
 
     /// `budget.after_bootstrap`, which `after_first_success` and `ends_bootstrap` imply.

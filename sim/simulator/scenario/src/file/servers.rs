@@ -1,0 +1,35 @@
+//! Decides which of a file's executables are servers. Faults hit those, and spare the clients.
+
+use super::reader::Placed;
+use toml::de::DeTable;
+
+/// Each of these keys makes a role a server, unless `[[workload]]` names it.
+const SERVES: [&str; 2] = ["command", "image"];
+
+/// Whether the role of this `[program.ROLE]` is a server.
+pub(super) fn is_server(file: &DeTable<'_>, role: &str) -> bool {
+    let takes_steps = has(file, role, "step");
+    if file.get("nodes").is_some_and(|nodes| nodes.get_ref().get(role).is_some()) {
+        return true;
+    }
+    // Steps without any server can only test an embedded database or a command-line tool.
+    serves(file, role) || takes_steps && !is_workload(file, role) && (has(file, role, "path") || !has_server(file))
+}
+
+fn has_server(file: &DeTable<'_>) -> bool {
+    let mut roles = file.get("program").and_then(|it| it.get_ref().as_table()).into_iter().flatten();
+    file.get("nodes").is_some() || roles.any(|(role, _)| serves(file, role.get_ref()))
+}
+
+fn serves(file: &DeTable<'_>, role: &str) -> bool {
+    SERVES.iter().any(|key| has(file, role, key)) && !is_workload(file, role)
+}
+
+fn has(file: &DeTable<'_>, role: &str, key: &str) -> bool {
+    file.get("program").and_then(|programs| programs.get_ref().get(role)?.get_ref().get(key)).is_some()
+}
+
+fn is_workload(file: &DeTable<'_>, role: &str) -> bool {
+    let is_named = |it: &Placed<'_>| it.get_ref().get("name").and_then(|name| name.get_ref().as_str()) == Some(role);
+    file.get("workload").and_then(|it| it.get_ref().as_array()).into_iter().flatten().any(is_named)
+}
