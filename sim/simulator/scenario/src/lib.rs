@@ -5,6 +5,7 @@
 //! | folder | subject |
 //! |---|---|
 //! | [`file`](mod@file) | the [`Scenario`], with its parser, writer and schema |
+//! | [`image`] | unpacks the container images that the file names |
 //! | [`draw`] | the decisions of one seed, [`Drawn`]: plan, knobs, faults and liveness checks |
 //! | `preparation` | the set-up commands that fill disks before a run |
 //! | [`engine`] | steps the world through the phases of a run |
@@ -25,6 +26,7 @@ pub mod exhaust;
 pub mod explore;
 mod failure;
 pub mod file;
+pub mod image;
 pub mod isolation;
 pub mod judge;
 pub mod legible;

@@ -42,14 +42,19 @@ struct Summary {
     assertions: Vec<Observed>,
 }
 
+/// Our folder in the user's cache, which need not exist.
+pub(crate) fn user_cache() -> Option<PathBuf> {
+    let absolute = |name| std::env::var_os(name).map(PathBuf::from).filter(|path| path.is_absolute());
+    Some(absolute("XDG_CACHE_HOME").or_else(|| Some(absolute("HOME")?.join(".cache")))?.join("stormproof"))
+}
+
 /// The place of one result in the cache.
 pub(super) struct Slot(PathBuf);
 
 impl Slot {
     /// Returns `None` if there is no cache, or if a role is Rust code, whose inputs are not recorded.
     pub fn of(cluster: &Scenario, key: &Key) -> Option<Slot> {
-        let absolute = |name| std::env::var_os(name).map(PathBuf::from).filter(|path| path.is_absolute());
-        let home = absolute("XDG_CACHE_HOME").or_else(|| Some(absolute("HOME")?.join(".cache")))?;
+        let home = user_cache()?;
         let mut identity = format!("{key:?} {:?} {:?}", cluster.strict_roles(), cluster.defects());
         for group in &cluster.groups {
             let Surroundings { installation, search_path, programs } =
@@ -58,7 +63,7 @@ impl Slot {
             identity += &format!("{:?}", (needs, installation.path, installation.mounts, search_path, programs));
         }
         identity += &machine().ok()?;
-        Some(Slot(home.join(format!("stormproof/set-ups/{:032x}", xxh3_128(identity.as_bytes())))))
+        Some(Slot(home.join(format!("set-ups/{:032x}", xxh3_128(identity.as_bytes())))))
     }
 
     pub fn load(&self) -> Option<Prepared> {
