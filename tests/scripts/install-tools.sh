@@ -10,6 +10,7 @@ protoc -o /dev/null google/protobuf/descriptor.proto 2>/dev/null || missing+=(pr
 has tmux || missing+=(tmux)
 has chromium || has chromium-browser || has google-chrome || missing+=(chromium)
 has redis-server || missing+=(redis-server)
+has busybox || missing+=(busybox-static)
 has umoci || missing+=(umoci)
 has skopeo || missing+=(skopeo)
 has sidekiq || missing+=(ruby-sidekiq)

@@ -52,6 +52,7 @@ mod mounts;
 mod outside;
 mod packet;
 mod role;
+mod root;
 mod setup;
 mod shell;
 mod shortage;

@@ -2,8 +2,9 @@
 
 use crate::bytecode::{self, Compiled};
 use crate::leftovers::Leftovers;
-use crate::shortage;
-use scenario::{Aspect, PROJECT, hash_file};
+use crate::{root, shortage};
+use contract::program::{Container, Image, Inode};
+use scenario::{Aspect, PROJECT, hash_file, resolve_in};
 use std::collections::BTreeMap;
 use std::fs::Metadata;
 use std::io;
@@ -19,6 +20,10 @@ const EMPTY: [&str; 8] = ["dev", "dev/shm", "home", "run", "var/lib", "var/log",
 pub(crate) struct Mounts {
     /// Absolute paths of this machine, by their paths on the node.
     sources: BTreeMap<String, PathBuf>,
+    /// What lies below them, in place of this machine's system folders.
+    image: Option<Arc<Image>>,
+    /// The directories that exist in any case.
+    empty: Vec<String>,
     /// The real paths of the folders that have another path on the node, each with that path.
     moved: Vec<(String, String)>,
     /// The folder that nodes may change, each in its own overlay.
@@ -40,15 +45,41 @@ pub(crate) struct HostFile {
     pub metadata: Metadata,
     /// What the node sees in place of the contents of `source`.
     pub compiled: Option<Compiled>,
+    /// Whether the digest of an image covers it, with its time.
+    pub is_pinned: bool,
 }
 
 impl Mounts {
-    pub fn new() -> Mounts {
-        let sources = SYSTEM.iter().map(|path| ((*path).to_owned(), Path::new("/").join(path))).collect();
-        Mounts { sources, moved: Vec::new(), writable: None, leftovers: None, known: Mutex::default() }
+    /// `own` are the files of this machine that come along with the programs, and `named` those of the key `mounts`.
+    pub fn new(
+        container: Option<&Container>,
+        own: &BTreeMap<String, PathBuf>,
+        named: &BTreeMap<String, PathBuf>,
+    ) -> io::Result<Mounts> {
+        let (sources, moved, known) = Default::default();
+        let empty = EMPTY.map(str::to_owned).into();
+        let mut mounts = Mounts { sources, image: None, empty, moved, writable: None, leftovers: None, known };
+        if let Some(Container { image, folders, .. }) = container {
+            mounts.image = Some(Arc::clone(image));
+            mounts.empty = ["dev", "dev/shm"].map(str::to_owned).into_iter().chain(folders.clone()).collect();
+            for (target, source) in named {
+                mounts.sources.insert(resolve_in(&image.root, target), std::path::absolute(source)?);
+            }
+            return Ok(mounts);
+        }
+        let system = BTreeMap::from(SYSTEM.map(|path| (path.to_owned(), Path::new("/").join(path))));
+        let is_replaced = |target: &str| {
+            named
+                .iter()
+                .any(|(above, source)| Path::new(target).strip_prefix(above).is_ok_and(|it| source.join(it).exists()))
+        };
+        let kept =
+            system.iter().chain(own).filter(|(target, source)| !(is_in_place(target, source) && is_replaced(target)));
+        kept.chain(named).try_for_each(|(target, source)| mounts.add(target, source))?;
+        Ok(mounts)
     }
 
-    pub fn add(&mut self, target: &str, source: &Path) -> io::Result<()> {
+    fn add(&mut self, target: &str, source: &Path) -> io::Result<()> {
         self.sources.insert(target.to_owned(), std::path::absolute(source)?);
         if let Some(real) = source.canonicalize().ok().filter(|real| real.is_dir())
             && let Some(real) = real.to_str().and_then(|real| real.strip_prefix('/'))
@@ -67,8 +98,16 @@ impl Mounts {
     }
 
     pub fn is_writable(&self, path: &str) -> bool {
+        if self.image.is_some() {
+            return root::covers(path) || self.target(path).is_some();
+        }
         let below = self.writable.and_then(|folder| path.strip_prefix(folder));
         below.is_some_and(|rest| rest.is_empty() || rest.starts_with('/'))
+    }
+
+    /// The owner and the mode that the image gives a path, unless something is mounted there.
+    pub fn image_inode(&self, path: &str) -> Option<Inode> {
+        self.image.as_ref().filter(|_| self.target(path).is_none())?.owners.get(path).copied()
     }
 
     /// Where the node has the file with this absolute path of this machine, if it has nothing at that path itself.
@@ -109,7 +148,7 @@ impl Mounts {
 
     /// The next names on the way from a directory to what is mounted below it.
     fn leads<'m>(&'m self, directory: &'m str) -> impl Iterator<Item = &'m str> {
-        self.sources.keys().map(String::as_str).chain(EMPTY).filter_map(move |target| {
+        self.sources.keys().chain(&self.empty).map(String::as_str).filter_map(move |target| {
             let below =
                 if directory.is_empty() { target } else { target.strip_prefix(directory)?.strip_prefix('/')? };
             below.split('/').next()
@@ -121,37 +160,77 @@ impl Mounts {
         // Servers poll these files, and nothing is mounted there as a rule.
         if path.starts_with("proc/") && !self.sources.keys().any(|target| target.starts_with("proc")) {
             return None;
-        } else if self.target(path).is_none() {
-            return (EMPTY.contains(&path) || self.leads(path).next().is_some()).then_some(Mounted::Directory);
+        } else if self.target(path).is_none() && (self.image.is_none() || !root::covers(path)) {
+            return self.implied_directory(path);
         }
-        let mut known = self.known.lock().unwrap_or_else(PoisonError::into_inner);
-        if let Some(mounted) = known.get(path) {
+        let known = || self.known.lock().unwrap_or_else(PoisonError::into_inner);
+        if let Some(mounted) = known().get(path) {
             return mounted.clone();
         }
-        known.entry(path.to_owned()).or_insert(self.examine(path, self.source(path)?)).clone()
+        let mounted = match (self.source(path), &self.image) {
+            (Some(source), _) => self.examine(path, source),
+            (None, Some(image)) if !self.is_behind_link(path) => {
+                root::examine(image, path).or_else(|| self.implied_directory(path))
+            }
+            (None, _) => None,
+        };
+        known().insert(path.to_owned(), mounted.clone());
+        mounted
+    }
+
+    fn implied_directory(&self, path: &str) -> Option<Mounted> {
+        (self.empty.iter().any(|it| it == path) || self.leads(path).next().is_some()).then_some(Mounted::Directory)
+    }
+
+    /// A directory on the node's disk may hide a link of the image, and this machine would follow that out of it.
+    fn is_behind_link(&self, path: &str) -> bool {
+        path.rsplit_once('/').is_some_and(|(parent, _)| !matches!(self.look_up(parent), Some(Mounted::Directory)))
     }
 
     fn examine(&self, path: &str, source: PathBuf) -> Option<Mounted> {
         Aspect::Entry.note(&source);
         let Some(mut metadata) = source.symlink_metadata().ok().filter(|_| self.old_database(path).is_none()) else {
-            let is_directory = self.leads(path).next().is_some() || bytecode::is_folder(&source);
-            return if is_directory { Some(Mounted::Directory) } else { self.bytecode(path) };
+            // The interpreter that makes bytecode runs on this machine, and is not that of an image.
+            return match self.leads(path).next() {
+                Some(_) => Some(Mounted::Directory),
+                None if self.image.is_some() => None,
+                None if bytecode::is_folder(&source) => Some(Mounted::Directory),
+                None => self.bytecode(path),
+            };
         };
         if metadata.is_symlink() {
             let target = source.read_link().ok()?.to_str()?.to_owned();
-            // The node may yet create the target of a dangling link.
-            let Ok(found) = source.metadata() else { return self.is_writable(path).then_some(Mounted::Link(target)) };
-            metadata = found;
-            // A link that would lead elsewhere on the node stands for its target.
-            let there = self.source(&followed(path, &target)).and_then(|there| there.metadata().ok());
-            if there.is_some_and(|there| (there.dev(), there.ino()) == (metadata.dev(), metadata.ino())) {
+            let found = source.metadata().ok();
+            if self.is_link_on_node(path, &target, found.as_ref()) {
                 return Some(Mounted::Link(target));
             }
+            metadata = found?;
         }
         if metadata.is_dir() {
             return Some(Mounted::Directory);
         }
-        metadata.is_file().then(|| Mounted::File(Arc::new(HostFile { source, metadata, compiled: None })))
+        metadata
+            .is_file()
+            .then(|| Mounted::File(Arc::new(HostFile { source, metadata, compiled: None, is_pinned: false })))
+    }
+
+    /// Whether a link is followed on the node. Otherwise it stands for what it leads to on this machine: `found`.
+    fn is_link_on_node(&self, path: &str, target: &str, found: Option<&Metadata>) -> bool {
+        let followed = followed(path, target);
+        let there = self.source(&followed).and_then(|there| there.metadata().ok());
+        // Whoever mounts a link means its target.
+        let is_named = self.sources.get(path).is_some_and(|source| !is_in_place(path, source));
+        match (found, there) {
+            _ if self.image.is_some() => !is_named,
+            _ if Path::new(&followed).starts_with(path) => false,
+            (Some(found), Some(there)) if is_named => (there.dev(), there.ino()) == (found.dev(), found.ino()),
+            (_, Some(_)) => true,
+            // The node may yet create the target of a dangling link.
+            (None, None) => {
+                self.is_writable(path) || self.target(path).is_some_and(|it| !is_in_place(it, &self.sources[it]))
+            }
+            (Some(_), None) => false,
+        }
     }
 
     /// The bytecode for a module of a virtualenv, at a path that this machine lacks. No listing shows it.
@@ -164,7 +243,9 @@ impl Mounts {
 
     /// The entries of a directory, in any order.
     pub fn names(&self, directory: &str) -> Vec<String> {
-        let source = self.source(directory).inspect(|source| Aspect::Listing.note(source));
+        let source = self.source(directory).or_else(|| Some(self.image.as_ref()?.root.join(directory)));
+        let is_pinned = self.target(directory).is_none() && self.image.as_ref().is_some_and(|it| it.digest.is_some());
+        source.iter().filter(|_| !is_pinned).for_each(|source| Aspect::Listing.note(source));
         let entries =
             source.and_then(|source| source.read_dir().inspect_err(shortage::check).ok()).into_iter().flatten();
         let mut names: Vec<String> = entries.filter_map(|entry| entry.ok()?.file_name().into_string().ok()).collect();
@@ -172,6 +253,11 @@ impl Mounts {
         names.retain(|name| self.look_up(format!("{directory}/{name}").trim_start_matches('/')).is_some());
         names
     }
+}
+
+/// Whether a mount has the same path on the node as on this machine.
+fn is_in_place(target: &str, source: &Path) -> bool {
+    source.strip_prefix("/").is_ok_and(|it| it == Path::new(target))
 }
 
 /// Where the link at `path` leads on the node.

@@ -55,7 +55,9 @@ fn build_executable(site: &Site<'_>, is_other: bool) -> Result<Arc<dyn Blueprint
     let spec = spec.ok_or_else(|| format!("`{role}` has nothing to run: add [program.{role}] with a `path`"))?;
     let source = spec.other_path.as_ref().filter(|_| is_other).unwrap_or(&spec.path);
     let refusal = |why: &dyn std::fmt::Display| format!("cannot run `{}` as `{role}`: {why}", source.display());
-    executable::check(source).map_err(|why| refusal(&why))?;
+    if spec.container.is_none() {
+        executable::check(source).map_err(|why| refusal(&why))?;
+    }
     let mut chosen = (**spec).clone();
     chosen.path.clone_from(source);
     let mut program = Executable::new(chosen, role).map_err(|error| refusal(&error))?;

@@ -8,10 +8,12 @@ use crate::volume::Volume;
 use contract::disk::Disk;
 use contract::knobs::Knobs;
 use contract::plan::{self, RoleKind};
-use contract::program::{Application, Checkpoints, Contents, InitialFiles, Main, ProgramSpec, directories_above};
+use contract::program::{
+    Application, Checkpoints, Container, Contents, InitialFiles, Main, ProgramSpec, Start, directories_above,
+};
 use contract::{DiskError, Halt, Host, Open, ProcessId};
 use scenario::template::{self, Node};
-use scenario::{PROJECT, SHELL, Surroundings};
+use scenario::{PROJECT, SHELL, Surroundings, plain_words, resolve_in};
 use std::collections::{BTreeMap, BTreeSet};
 use std::ffi::CString;
 use std::sync::Arc;
@@ -32,6 +34,8 @@ pub(crate) struct Executable {
     /// The numbers of each step, with their bounds.
     pub draws: BTreeMap<String, u64>,
     application: Application,
+    container: Option<Container>,
+    start: Start,
     checkpoints: Checkpoints,
     search_path: String,
     /// See [`Surroundings::programs`].
@@ -41,15 +45,17 @@ pub(crate) struct Executable {
 impl Executable {
     pub fn new(spec: contract::program::Executable, role: &str) -> std::io::Result<Executable> {
         let Surroundings { installation, search_path, programs, .. } = Surroundings::of(&spec, role)?;
-        let mut mounts = Mounts::new();
-        for (target, source) in installation.mounts.iter().chain(&spec.mounts) {
-            mounts.add(target, source)?;
+        let mut application = spec.application;
+        if spec.start.is_once && !spec.start.is_set_up {
+            application.main = Main::Idle;
         }
         Ok(Executable {
             path: installation.path,
-            mounts,
+            mounts: Mounts::new(spec.container.as_ref(), &installation.mounts, &spec.mounts)?,
             draws: spec.draws,
-            application: spec.application,
+            application,
+            container: spec.container,
+            start: spec.start,
             checkpoints: spec.checkpoints,
             search_path,
             programs,
@@ -90,6 +96,8 @@ pub(crate) struct Setup {
     /// The name of its node.
     pub name: String,
     pub processes: Vec<plan::Entry>,
+    /// Further host names, each with its role.
+    pub aliases: Vec<(String, &'static str)>,
     pub index: usize,
     pub knobs: Knobs,
     pub defects: BTreeSet<String>,
@@ -116,6 +124,7 @@ impl Setup {
             files: InitialFiles::new(),
             name,
             processes: site.directory.entries().to_vec(),
+            aliases: aliases(site.directory),
             index: site.index,
             knobs: site.knobs.clone(),
             defects: site.defects.clone(),
@@ -149,17 +158,42 @@ impl Setup {
         &self.executable().expect("only executables load programs").checkpoints
     }
 
-    /// The path of the project on the node, if the scenario has one.
-    pub fn project(&self) -> Option<&'static str> {
-        self.application()?.project.as_ref().map(|_| PROJECT)
+    /// The node's image, if it has one.
+    pub fn container(&self) -> Option<&Container> {
+        self.executable()?.container.as_ref()
     }
 
-    /// Runs a command of the scenario in the shell.
+    /// The key `health`.
+    pub fn health(&self) -> Option<&str> {
+        self.executable()?.start.health.as_deref()
+    }
+
+    /// Whether the node prepares its disk for all seeds.
+    pub fn is_set_up(&self) -> bool {
+        self.executable().is_some_and(|it| it.start.is_set_up)
+    }
+
+    pub fn stop_signal(&self) -> i32 {
+        self.container().map_or(libc::SIGTERM, |it| it.stop_signal)
+    }
+
+    /// The path at which the node's programs start, without a leading slash.
+    pub fn working_directory(&self) -> &str {
+        let project = || self.application()?.project.as_ref().map(|_| PROJECT);
+        self.container().map(|it| &*it.workdir).or_else(project).unwrap_or_default()
+    }
+
+    /// Runs a command of the scenario in the shell, or by itself in an image that has none.
     pub fn shell_command(&self, command: &str) -> Result<Command, String> {
-        let script = self.executable().map(|it| it.with_exec(command)).unwrap_or_default();
-        let args =
-            [SHELL, "-c", &shell::guarded(&self.fill(&script)?)].into_iter().map(c_string).collect::<Result<_, _>>()?;
-        Ok(Command { path: SHELL.to_owned(), args, env: self.env.clone() })
+        let words = if self.container().is_some_and(|it| !it.has_shell) {
+            plain_words(&self.fill(command)?)
+                .ok_or_else(|| format!("`{command}` needs a shell, but the image has none"))?
+        } else {
+            let script = self.executable().map(|it| it.with_exec(command)).unwrap_or_default();
+            vec![SHELL.to_owned(), "-c".to_owned(), shell::guarded(&self.fill(&script)?)]
+        };
+        let args = words.iter().map(|word| c_string(word)).collect::<Result<_, _>>()?;
+        Ok(Command { path: words[0].clone(), args, env: self.env.clone() })
     }
 
     /// Fills in the placeholders for this node.
@@ -172,23 +206,33 @@ impl Setup {
 
     /// What the first process runs.
     pub fn command(&self) -> Command {
-        let path = self.executable().map_or_else(|| format!("/usr/bin/{}", self.role), |it| it.path.clone());
+        let path = match self.executable() {
+            Some(_) => self.args[0].to_string_lossy().into_owned(),
+            None => format!("/usr/bin/{}", self.role),
+        };
         Command { path, args: self.args.clone(), env: self.env.clone() }
     }
 
     /// The variables that a service manager would set.
     fn usual_env(&self) -> BTreeMap<String, String> {
-        let Some(Executable { search_path, application, .. }) = self.executable() else { return BTreeMap::new() };
+        let Some(Executable { search_path, application, container, .. }) = self.executable() else {
+            return BTreeMap::new();
+        };
         let mut usual = vec![("HOME", "/"), ("HOSTNAME", &self.name), ("PATH", search_path)];
         // A crash would discard the buffered lines that explain a failure.
-        usual.extend((application.main != Main::Path).then_some(("PYTHONUNBUFFERED", "1")));
+        usual.extend((application.main != Main::Path || container.is_some()).then_some(("PYTHONUNBUFFERED", "1")));
+        usual.extend(container.iter().flat_map(|it| &it.env).map(|(name, value)| (&**name, &**value)));
         usual.into_iter().map(|(name, value)| (name.to_owned(), value.to_owned())).collect()
     }
 
     /// Adds what the scenario gives its role, with the placeholders filled in for this node.
     fn add_program(&mut self, program: &ProgramSpec) -> Result<(), String> {
-        if let Some(Main::Command(command)) = self.application().map(|it| &it.main) {
-            self.args = self.shell_command(command)?.args;
+        match (self.application().map(|it| &it.main), self.container()) {
+            (Some(Main::Command(command)), _) => self.args = self.shell_command(command)?.args,
+            (Some(Main::Path), Some(it)) => {
+                self.args = it.entry.iter().map(|it| c_string(it)).collect::<Result<_, _>>()?
+            }
+            _ => {}
         }
         for arg in &program.args {
             self.args.push(c_string(&self.fill(arg)?)?);
@@ -209,7 +253,8 @@ impl Setup {
                 Contents::Bytes(bytes) => Arc::clone(bytes),
                 _ => contents.as_bytes().into(),
             };
-            self.files.insert(path.clone(), bytes);
+            let path = self.container().map_or_else(|| path.clone(), |it| resolve_in(&it.image.root, path));
+            self.files.insert(path, bytes);
         }
         Ok(())
     }
@@ -225,6 +270,12 @@ impl Setup {
         }
         Ok(())
     }
+}
+
+fn aliases(directory: &plan::Directory) -> Vec<(String, &'static str)> {
+    let roles = BTreeSet::from_iter(directory.entries().iter().map(|it| it.role));
+    let executables = roles.into_iter().filter_map(|role| Some((role, directory.program(role)?.executable.as_ref()?)));
+    executables.flat_map(|(role, it)| it.aliases.iter().map(move |alias| (alias.clone(), role))).collect()
 }
 
 fn c_string(text: &str) -> Result<CString, String> {

@@ -9,7 +9,7 @@
 use super::Errno;
 use super::memory::{In, Out, Sink, Source, TRANSFER_MAX, Text, ValueResult, length};
 use super::plain::Plain;
-use super::process::{ChildReport, ChildWait, ProcessCall, ProcessOption};
+use super::process::{ChildReport, ChildWait, CredentialCall, PrivilegeCall, ProcessCall, ProcessOption};
 use super::signal::{Receiver, SignalCall, SignalInfo};
 use super::syscall::*;
 use libc::*;
@@ -61,6 +61,10 @@ pub unsafe fn option_value<'c>(at: usize, len: usize) -> Result<In<'c, u8>, Errn
 /// A user or group id, where -1 leaves the present one unchanged.
 pub fn new_id(id: usize) -> Option<u32> {
     (id as i32 != -1).then_some(id as u32)
+}
+
+pub fn credential(operation: CredentialCall<'_>) -> Syscall<'_> {
+    Syscall::Privilege(PrivilegeCall::Credential(operation))
 }
 
 /// `SOCK_CLOEXEC`, `EFD_CLOEXEC` and their relatives all have the value of `O_CLOEXEC`.

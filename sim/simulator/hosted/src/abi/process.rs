@@ -41,20 +41,31 @@ pub(crate) enum ChildReport<'c> {
     Info(Out<'c, [i32; 7]>),
 }
 
-/// A call on limits, credentials or priorities. An array of ids has the real, the effective and the saved one.
+/// A call on limits, credentials or priorities.
 #[derive(Clone, Copy)]
 pub(crate) enum PrivilegeCall<'c> {
     Limit { process: u32, resource: u32, new: Option<In<'c, libc::rlimit>>, old: Option<Out<'c, libc::rlimit>> },
-    Id(IdKind),
-    Ids(IdKind, [Out<'c, u32>; 3]),
-    SetIds(IdKind, [Option<u32>; 3]),
-    Groups { into: Out<'c, u32> },
+    Credential(CredentialCall<'c>),
     Niceness { which: u32, who: u32 },
     SetNiceness { which: u32, who: u32, value: i32 },
     Policy { thread: u32 },
     SetPolicy { thread: u32, policy: i32 },
     Priority { into: Out<'c, i32> },
     PriorityBound { policy: i32, of_real_time: usize },
+}
+
+/// An array of ids has the real one, the effective one and perhaps the saved one. `version` is the start of `header`.
+#[derive(Clone, Copy)]
+pub(crate) enum CredentialCall<'c> {
+    Id { kind: IdKind, is_effective: bool },
+    Ids(IdKind, [Out<'c, u32>; 3]),
+    SetId(IdKind, u32),
+    SetPair(IdKind, [Option<u32>; 2]),
+    SetIds(IdKind, [Option<u32>; 3]),
+    Groups { into: Out<'c, u32> },
+    SetGroups { list: In<'c, u32> },
+    Capabilities { header: In<'c, [u32; 2]>, version: Out<'c, u32>, into: Out<'c, [u32; 6]> },
+    SetCapabilities { header: In<'c, [u32; 2]>, version: Out<'c, u32>, sets: In<'c, [u32; 6]> },
 }
 
 #[derive(Clone, Copy)]

@@ -13,7 +13,7 @@ use super::Registers;
 use super::arguments::*;
 use super::memory::{In, Out, Sink, Source, ValueResult};
 use super::messages::{Batch, incoming, outgoing};
-use super::process::{ChildReport, IdKind, PrivilegeCall::*, ProcessCall};
+use super::process::{ChildReport, CredentialCall::*, IdKind, PrivilegeCall::*, ProcessCall};
 use super::signal::{Receiver, SignalCall};
 use super::syscall::Syscall::{Answered, End, Name, Privilege, Process, Signal, System, Thread, Time, Watch};
 use super::syscall::{MetadataCall::*, NewSocket::*, *};
@@ -315,17 +315,22 @@ system_calls! {
     SYS_prlimit64: Simulated => Privilege(Limit {
         process: a as u32, resource: b as u32, new: (c != 0).then(|| input(c)), old: (d != 0).then(|| output(d)),
     });
-    SYS_getuid | SYS_geteuid: Simulated => Privilege(Id(IdKind::User));
-    SYS_getgid | SYS_getegid: Simulated => Privilege(Id(IdKind::Group));
-    SYS_getresuid: Simulated => Privilege(Ids(IdKind::User, [output(a), output(b), output(c)]));
-    SYS_getresgid: Simulated => Privilege(Ids(IdKind::Group, [output(a), output(b), output(c)]));
-    SYS_getgroups: Simulated => Privilege(Groups { into: array(b, a) });
-    SYS_setuid: Simulated => Privilege(SetIds(IdKind::User, [Some(a as u32); 3]));
-    SYS_setgid: Simulated => Privilege(SetIds(IdKind::Group, [Some(a as u32); 3]));
-    SYS_setreuid: Simulated => Privilege(SetIds(IdKind::User, [new_id(a), new_id(b), None]));
-    SYS_setregid: Simulated => Privilege(SetIds(IdKind::Group, [new_id(a), new_id(b), None]));
-    SYS_setresuid: Simulated => Privilege(SetIds(IdKind::User, [a, b, c].map(new_id)));
-    SYS_setresgid: Simulated => Privilege(SetIds(IdKind::Group, [a, b, c].map(new_id)));
+    SYS_getuid: Simulated => credential(Id { kind: IdKind::User, is_effective: false });
+    SYS_geteuid: Simulated => credential(Id { kind: IdKind::User, is_effective: true });
+    SYS_getgid: Simulated => credential(Id { kind: IdKind::Group, is_effective: false });
+    SYS_getegid: Simulated => credential(Id { kind: IdKind::Group, is_effective: true });
+    SYS_getresuid: Simulated => credential(Ids(IdKind::User, [output(a), output(b), output(c)]));
+    SYS_getresgid: Simulated => credential(Ids(IdKind::Group, [output(a), output(b), output(c)]));
+    SYS_getgroups: Simulated => credential(Groups { into: array(b, a) });
+    SYS_setgroups: Simulated => credential(SetGroups { list: In::new(b, a as u32 as usize) });
+    SYS_setuid: Simulated => credential(SetId(IdKind::User, a as u32));
+    SYS_setgid: Simulated => credential(SetId(IdKind::Group, a as u32));
+    SYS_setreuid: Simulated => credential(SetPair(IdKind::User, [a, b].map(new_id)));
+    SYS_setregid: Simulated => credential(SetPair(IdKind::Group, [a, b].map(new_id)));
+    SYS_setresuid: Simulated => credential(SetIds(IdKind::User, [a, b, c].map(new_id)));
+    SYS_setresgid: Simulated => credential(SetIds(IdKind::Group, [a, b, c].map(new_id)));
+    SYS_capget: Simulated => credential(Capabilities { header: input(a), version: output(a), into: output(b) });
+    SYS_capset: Simulated => credential(SetCapabilities { header: input(a), version: output(a), sets: input(b) });
     SYS_getpriority: Simulated => Privilege(Niceness { which: a as u32, who: b as u32 });
     SYS_setpriority: Simulated => Privilege(SetNiceness { which: a as u32, who: b as u32, value: c as i32 });
     SYS_sched_getscheduler: Simulated => Privilege(Policy { thread: a as u32 });
@@ -334,8 +339,8 @@ system_calls! {
     SYS_sched_get_priority_min: Simulated => Privilege(PriorityBound { policy: a as i32, of_real_time: 1 });
     SYS_sched_get_priority_max: Simulated => Privilege(PriorityBound { policy: a as i32, of_real_time: 99 });
 
-    // No process is privileged.
-    SYS_setgroups | SYS_chroot | SYS_unshare: Fails(EPERM);
+    // No process has these privileges.
+    SYS_chroot | SYS_unshare: Fails(EPERM);
     SYS_acct | SYS_clock_settime | SYS_delete_module | SYS_finit_module | SYS_fsmount | SYS_fsopen | SYS_fspick
     | SYS_init_module | SYS_ioperm | SYS_iopl | SYS_kexec_file_load | SYS_kexec_load | SYS_mount | SYS_mount_setattr
     | SYS_move_mount | SYS_open_by_handle_at | SYS_pivot_root | SYS_reboot | SYS_setdomainname | SYS_sethostname
@@ -366,10 +371,9 @@ system_calls! {
     | SYS_sched_setattr | SYS_set_mempolicy: Fails(ENOSYS);
 
     // Language runtimes try these calls, and do without them.
-    SYS_capget | SYS_clone3 | SYS_mincore | SYS_pidfd_open | SYS_pkey_alloc | SYS_seccomp | SYS_timer_create:
-        Fails(ENOSYS);
+    SYS_clone3 | SYS_mincore | SYS_pidfd_open | SYS_pkey_alloc | SYS_seccomp | SYS_timer_create: Fails(ENOSYS);
 
-    SYS__sysctl | SYS_add_key | SYS_adjtimex | SYS_afs_syscall | SYS_bpf | SYS_capset | SYS_clock_adjtime
+    SYS__sysctl | SYS_add_key | SYS_adjtimex | SYS_afs_syscall | SYS_bpf | SYS_clock_adjtime
     | SYS_create_module | SYS_epoll_ctl_old | SYS_epoll_wait_old | SYS_execveat | SYS_fanotify_init | SYS_fanotify_mark
     | SYS_fsconfig | SYS_futex_waitv | SYS_futimesat | SYS_get_kernel_syms | SYS_get_thread_area | SYS_getdents
     | SYS_getpmsg | SYS_io_cancel | SYS_io_destroy | SYS_io_getevents | SYS_io_pgetevents | SYS_io_submit

@@ -1,9 +1,10 @@
-//! Runs the commands `step` and `finally` as init would run a job, and reports their facts.
+//! Runs the commands `step`, `finally` and `health` as init would run a job, and reports their facts.
 //!
 //! A node has one job at a time. Its processes are unrelated to the node's own program, and end with its shell.
 //! A server that takes steps keeps a bookmark, so that it goes on with the same step after a crash.
 
 use super::error_lines::{error_lines, error_shape};
+use super::health::Checks;
 use super::ids::Handle;
 use super::process::{Exit, State};
 use super::replies::{Ends, Refusal, Replies};
@@ -47,6 +48,7 @@ enum Phase {
 enum Job {
     Step { id: u64, command: String, failures: usize },
     FinalCheck,
+    Health(Checks),
 }
 
 struct Attempt {
@@ -100,8 +102,10 @@ impl Os {
     /// Returns the node's own program. Without one, its first process has no thread and stands for init.
     pub fn boot(&mut self) -> Option<Command> {
         let has_program = matches!(self.application().main, Main::Path | Main::Command(_));
-        if self.application().step.is_some() {
-            self.resume_steps();
+        if self.is_awaited() {
+            self.schedule_health_check(Some(Checks::default()));
+        } else if self.application().takes_steps() {
+            self.begin_work();
         } else if !has_program && self.setup.kind == RoleKind::Workload {
             self.outside.mark(Mark::new("workload.done"));
         }
@@ -112,11 +116,34 @@ impl Os {
         None
     }
 
+    /// Lets a node that is healthy take its steps.
+    fn begin_work(&mut self) {
+        if self.application().takes_steps() && !self.setup.is_set_up() {
+            self.resume_steps();
+        }
+    }
+
+    /// `checks` is `None` after the last one.
+    fn schedule_health_check(&mut self, checks: Option<Checks>) {
+        let Some(checks) = checks else { return self.begin_work() };
+        self.jobs.phase = Phase::Waiting(Job::Health(checks), self.outside.now + self.wait_for_check(checks));
+    }
+
+    fn end_health_check(&mut self, checks: Checks, has_passed: bool) {
+        let next = self.count_check(checks, has_passed);
+        self.schedule_health_check(next);
+    }
+
     /// Ends what the node's program has left. Steps and a final check may still run afterwards.
     pub(super) fn end_all_threads(&mut self) {
         self.jobs.phase = match std::mem::take(&mut self.jobs.phase) {
             _ if !matches!(self.end, Some(End::Succeeded)) => Phase::Idle,
             Phase::Running(Job::FinalCheck, _) | Phase::Waiting(Job::FinalCheck, _) => Phase::Idle,
+            Phase::Running(Job::Health(_), _) | Phase::Waiting(Job::Health(_), _)
+                if !self.application().takes_steps() =>
+            {
+                Phase::Idle
+            }
             Phase::Running(step, _) => Phase::Waiting(step, self.outside.now + FIRST_PAUSE),
             phase => phase,
         };
@@ -183,6 +210,12 @@ impl Os {
         let text = match &job {
             Job::Step { command, .. } => command,
             Job::FinalCheck => &self.application().finally.as_ref()?.command,
+            Job::Health(_) if let Some(command) = self.setup.health() => command,
+            // Without a command, a server is healthy if it stays up.
+            Job::Health(checks) => {
+                self.end_health_check(*checks, true);
+                return None;
+            }
         };
         let command = self.setup.shell_command(text).expect("the scenario's reader has checked the command");
         let shell = self.threads.first_number + self.threads.started;
@@ -257,6 +290,7 @@ impl Os {
                 let outage = || attempt.replies.refusal().filter(|it| it.is_outage).map(|it| it.to_string());
                 self.report_final_check(attempt, failure.or_else(outage));
             }
+            (Job::Health(checks), failure) => self.end_health_check(checks, failure.is_none()),
             (Job::Step { id, .. }, None) => self.complete_step(id, attempt.replies.refusal()),
             (Job::Step { id, command, failures }, Some(status)) => {
                 self.print(format!("stormproof: step {id} will be retried: {status}\n").as_bytes());

@@ -55,6 +55,7 @@ impl Os {
         let process = self.process_mut();
         process.started_as = started_as.into();
         process.signals.forget_handlers();
+        process.credentials.execute();
         (process.command, process.has_executed) = (Arc::new(command), true);
         self.threads.wake(|on, _| on == Wait::Vfork(id));
     }
@@ -110,6 +111,8 @@ impl Os {
                     NodeLog::update(self.setup.me, NodeLog::note_unfinished_child);
                 }
                 self.report_clean_exit();
+                // Nothing should wait for a server that has ended for good.
+                self.report_health();
                 self.end = Some(End::Succeeded);
             }
             _ if self.is_for_missing_program(exit, false) => self.fail_for_missing_program(false),

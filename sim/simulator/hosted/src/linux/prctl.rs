@@ -2,16 +2,14 @@
 
 use super::Os;
 use super::call::{Reply, decline, errno};
+use super::process::Process;
 use crate::abi::names;
 use crate::abi::process::ProcessOption;
 
-/// The bounding set has every capability up to this one, which `/proc/sys/kernel/cap_last_cap` names too.
-const LAST_CAPABILITY: usize = 40;
-
 impl Os {
-    /// A node has no core dumps, capabilities or huge pages, so the switches for those only have to read back.
+    /// A node has no core dumps or huge pages, so the switches for those only have to read back.
     pub(super) fn process_option(&mut self, option: ProcessOption<'_>) -> Reply {
-        let switches = &mut self.process_mut().switches;
+        let Process { switches, credentials, .. } = self.process_mut();
         match option {
             ProcessOption::Name { into } => {
                 let mut name = self.thread_name(self.threads.current).into_bytes();
@@ -21,15 +19,17 @@ impl Os {
             }
             ProcessOption::OrphanSignal { into } => into.write(self.process().orphan_signal)?,
             ProcessOption::Plain { option, value } => match (option, value) {
-                (libc::PR_CAPBSET_READ, capability) => {
-                    return if capability <= LAST_CAPABILITY { Ok(1) } else { errno(libc::EINVAL) };
-                }
+                (libc::PR_CAPBSET_READ, capability) => return credentials.is_bounded(capability),
+                (libc::PR_CAPBSET_DROP, capability) => return credentials.drop_bound(capability),
+                // The ambient set and the secure bits stay empty.
+                (libc::PR_CAP_AMBIENT, operation) if operation != libc::PR_CAP_AMBIENT_RAISE as usize => {}
+                (libc::PR_GET_SECUREBITS, _) => {}
                 (libc::PR_GET_DUMPABLE, _) => return Ok((!switches.hides_memory).into()),
-                (libc::PR_GET_KEEPCAPS, _) => return Ok(switches.keeps_capabilities.into()),
+                (libc::PR_GET_KEEPCAPS, _) => return Ok(credentials.keeps_capabilities.into()),
                 (libc::PR_GET_NO_NEW_PRIVS, _) => return Ok(switches.gains_no_privileges.into()),
                 (libc::PR_GET_THP_DISABLE, _) => return Ok(switches.avoids_huge_pages.into()),
                 (libc::PR_SET_DUMPABLE, 0 | 1) => switches.hides_memory = value == 0,
-                (libc::PR_SET_KEEPCAPS, 0 | 1) => switches.keeps_capabilities = value == 1,
+                (libc::PR_SET_KEEPCAPS, 0 | 1) => credentials.keeps_capabilities = value == 1,
                 (libc::PR_SET_NO_NEW_PRIVS, 1) => switches.gains_no_privileges = true,
                 (libc::PR_SET_THP_DISABLE, _) => switches.avoids_huge_pages = value != 0,
                 // Most kernels are built without `PR_SET_VMA`, and the other options have a value that is not valid.

@@ -1,4 +1,4 @@
-//! Resource limits, credentials and priorities. No process is privileged, so it can only give these up.
+//! Resource limits and priorities. As in a container, even root can only give these up.
 
 use super::Os;
 use super::call::{Reply, Stop, errno};
@@ -20,7 +20,6 @@ const UNENFORCED: [(u32, &str); 6] = [
 
 impl Os {
     pub(super) fn privilege_call(&mut self, operation: PrivilegeCall<'_>) -> Reply {
-        let credentials = self.process().credentials;
         match operation {
             PrivilegeCall::Limit { process, resource, new, old } => {
                 let new = new.map(In::read).transpose()?;
@@ -33,13 +32,7 @@ impl Os {
                 }
                 old.map(|old| old.write(before)).transpose()?;
             }
-            PrivilegeCall::Id(kind) => return Ok(credentials.id(kind) as usize),
-            PrivilegeCall::Ids(kind, into) => into.into_iter().try_for_each(|id| id.write(credentials.id(kind)))?,
-            PrivilegeCall::SetIds(kind, ids) if ids.into_iter().flatten().all(|id| id == credentials.id(kind)) => {}
-            PrivilegeCall::Groups { into } => {
-                into.write_at(0, &[credentials.group][..into.len().min(1)])?;
-                return Ok(1);
-            }
+            PrivilegeCall::Credential(operation) => return self.credential_call(operation),
             PrivilegeCall::Niceness { which, who } => {
                 // The system call returns 20 minus the lowest niceness, so that no result looks like an error.
                 let threads = self.selected_threads(which, who)?;
@@ -60,7 +53,7 @@ impl Os {
                 let thread = self.threads.find(thread)?;
                 self.threads[thread].policy = policy;
             }
-            PrivilegeCall::SetPolicy { .. } | PrivilegeCall::SetIds(..) => return errno(libc::EPERM),
+            PrivilegeCall::SetPolicy { .. } => return errno(libc::EPERM),
             PrivilegeCall::Priority { into } => into.write(0)?,
             PrivilegeCall::PriorityBound { policy: SCHED_FIFO | SCHED_RR, of_real_time } => return Ok(of_real_time),
             PrivilegeCall::PriorityBound { .. } => {}
@@ -84,7 +77,7 @@ impl Os {
         let key: fn(&Process) -> u32 = match which {
             libc::PRIO_PROCESS => return Ok(vec![self.threads.find(who)?]),
             libc::PRIO_PGRP => |process| process.group,
-            libc::PRIO_USER => |process| process.credentials.user,
+            libc::PRIO_USER => |process| process.credentials.users[0],
             _ => return errno(libc::EINVAL),
         };
         let wanted = if who == 0 { key(self.process()) } else { who };

@@ -2,12 +2,12 @@
 
 use super::Os;
 use super::call::Stop;
+use super::credentials::Credentials;
 use super::descriptors::Table;
 use super::files::Location;
 use super::pending::{QUEUED_MAX, Signals};
-use crate::abi::process::IdKind;
 use crate::abi::signal::SignalInfo;
-use crate::abi::{STACK, THREADS_MAX, USER};
+use crate::abi::{STACK, THREADS_MAX};
 use crate::outside::Random;
 use crate::setup::{Command, Setup};
 use contract::Time;
@@ -61,7 +61,6 @@ pub(crate) struct Process {
 #[derive(Clone, Copy, Default)]
 pub(crate) struct Switches {
     pub hides_memory: bool,
-    pub keeps_capabilities: bool,
     pub gains_no_privileges: bool,
     pub avoids_huge_pages: bool,
 }
@@ -94,22 +93,6 @@ impl std::fmt::Display for Exit {
     }
 }
 
-/// Without privileges or set-user-ID files, the real, effective and saved ids are always equal.
-#[derive(Clone, Copy)]
-pub(crate) struct Credentials {
-    pub user: u32,
-    pub group: u32,
-}
-
-impl Credentials {
-    pub fn id(self, kind: IdKind) -> u32 {
-        match kind {
-            IdKind::User => self.user,
-            IdKind::Group => self.group,
-        }
-    }
-}
-
 impl Process {
     /// A child of init that has yet to load its program.
     fn new(setup: &Setup, id: u32) -> Process {
@@ -129,10 +112,10 @@ impl Process {
             started_as: command.path.as_str().into(),
             command,
             has_executed: true,
-            credentials: Credentials { user: USER, group: USER },
+            credentials: Credentials::first(setup.container()),
             limits,
             descriptors: Table::default(),
-            working: Location { path: setup.project().unwrap_or_default().to_owned(), is_removed: false },
+            working: Location { path: setup.working_directory().to_owned(), is_removed: false },
             is_job: false,
             failed_shell: None,
             troubled_at: None,
@@ -158,12 +141,12 @@ impl Process {
 
     /// The `ucred` that the peer of a Unix socket sees.
     pub fn identity(&self) -> [u32; 3] {
-        [self.id, self.credentials.user, self.credentials.group]
+        [self.id, self.credentials.user(), self.credentials.group()]
     }
 
     /// A signal that names this process as its sender.
     pub fn signal(&self, signal: i32, code: i32) -> SignalInfo {
-        SignalInfo { signal, code, process: self.id, user: self.credentials.user, ..SignalInfo::default() }
+        SignalInfo { signal, code, process: self.id, user: self.credentials.users[0], ..SignalInfo::default() }
     }
 
     /// The `SIGCHLD` that reports the exit of this process.
@@ -212,6 +195,7 @@ impl Processes {
             started_as: Arc::clone(&own.started_as),
             descriptors: own.descriptors.clone(),
             working: own.working.clone(),
+            credentials: own.credentials.clone(),
             ..*own
         };
         self.all.retain(|process| process.state != State::Reaped);

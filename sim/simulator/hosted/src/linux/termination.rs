@@ -1,4 +1,4 @@
-//! Decides which processes get `SIGTERM` in a planned stop.
+//! Decides which processes get `SIGTERM` in a planned stop. An image may name another signal in its place.
 //!
 //! Heroku, and systemd by default, signal every process of a service. Docker signals only the first. So a server behind
 //! a shell relies on the former, and one that stops its own workers in order relies on the latter. To suit both, the
@@ -9,7 +9,6 @@ use super::call::Wait;
 use super::descriptors::Object;
 use super::process::{INIT, Process};
 use contract::{Duration, Time};
-use libc::SIGTERM;
 use std::collections::BTreeSet;
 
 /// How long a launcher has to pass the signal on, so that its server does not get it twice.
@@ -44,13 +43,15 @@ impl Os {
 
     /// Whether a process of the node's own program would outlive `SIGTERM`.
     pub(super) fn intercepts_sigterm(&self) -> bool {
-        self.processes.living().any(|process| !process.is_job && self.intercepts(process, SIGTERM))
+        self.processes.living().any(|process| !process.is_job && self.intercepts(process, self.setup.stop_signal()))
     }
 
     /// Notes that the current process has been sent a signal.
     pub(super) fn note_signal(&mut self, signal: i32) {
         let id = self.process().id;
-        if let (Some(termination), SIGTERM) = (&mut self.termination, signal) {
+        if let Some(termination) = &mut self.termination
+            && [libc::SIGTERM, self.setup.stop_signal()].contains(&signal)
+        {
             termination.signalled.insert(id);
         }
     }
@@ -90,7 +91,7 @@ impl Os {
     #[cold]
     fn spread_sigterm(&mut self, is_abandoned: fn(&Os, &Process) -> bool) {
         while let Some(process) = self.next_to_terminate(is_abandoned) {
-            self.signal_from_init(process, SIGTERM);
+            self.signal_from_init(process, self.setup.stop_signal());
         }
         if let Some(termination) = &mut self.termination {
             termination.due = self.outside.now + PATIENCE;
@@ -121,6 +122,6 @@ impl Os {
         let Some((0, input)) = process.descriptors.all().next() else { return false };
         matches!(self.descriptors[input].object, Object::Socket(id) if self.net.is_pipe(id))
             && self.readiness(input) & libc::EPOLLHUP as u32 == 0
-            && !self.intercepts(process, SIGTERM)
+            && !self.intercepts(process, self.setup.stop_signal())
     }
 }

@@ -94,7 +94,8 @@ impl Scenario {
     /// application wait by default. A script has its own times.
     pub fn holds_faults(&self, seed: u64) -> bool {
         let is_open = || self.swarm.faults && self.has_step_command() && self.faults.iter().all(|it| !it.scripted);
-        let drawn = || !self.faults.is_empty() && is_open() && !Draws { seed }.one_in("faults/at once", 4);
+        let is_at_once = || !self.has_ordered_start() && Draws { seed }.one_in("faults/at once", 4);
+        let drawn = || !self.faults.is_empty() && is_open() && !is_at_once();
         self.options.budget.after_first_success.unwrap_or_else(drawn)
     }
 

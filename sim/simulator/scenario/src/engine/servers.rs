@@ -27,6 +27,9 @@ impl Engine {
             let servers = scenario.nodes_where(|group, _| group.is_executable_server());
             world.back_off_restarts(&servers, scenario.limits.liveness);
         }
+        if scenario.has_ordered_start() {
+            world.order_starts(&scenario.nodes_where(|group, _| group.is_executable_server()), scenario.start_needs());
+        }
         match scenario.prepare(&drawn.knobs) {
             Ok(None) => {}
             Ok(Some(prepared)) => {

@@ -111,7 +111,9 @@ impl Engine {
     /// Whether the faults end although steps are left, because these no longer succeed.
     fn have_steps_stalled(&self, storm: &Storm) -> bool {
         let now = self.world.now();
-        if storm.is_held && self.judge.activity.first_success.is_none() {
+        if self.world.awaited_nodes().next().is_some() {
+            return false;
+        } else if storm.is_held && self.judge.activity.first_success.is_none() {
             return now >= Time::ZERO + PACE && now >= self.start_deadline(Time::ZERO);
         }
         let is_fruitless = || self.crashes() >= storm.progress.1 + FRUITLESS_CRASHES || storm.has_lost_patience(now);

@@ -8,7 +8,7 @@ use super::value::quoted;
 use crate::file::{Limits, NodeGroup, Scenario};
 use contract::Duration;
 use contract::plan::RoleKind;
-use contract::program::{Application, FinalCheck, Main};
+use contract::program::{Application, Executable, FinalCheck, Main};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
@@ -31,12 +31,14 @@ fn roles_with<'a>(top: &Section<'a>, keys: &[&str]) -> Vec<&'a str> {
 
 /// Whether the file describes its nodes by their commands, and so needs neither `title` nor `nodes`.
 pub(super) fn is_one(top: &Section<'_>) -> bool {
-    !roles_with(top, &["command", "step"]).is_empty()
+    !roles_with(top, &["command", "step", "image"]).is_empty()
 }
 
 /// Gives one node to each role of this kind that has a shell command, and that the file does not count.
 pub(super) fn add_groups(top: &Section<'_>, kind: RoleKind, groups: &mut Vec<NodeGroup>) {
-    for role in roles_with(top, &["command", "step", "finally"]).into_iter().filter_map(|name| top.registry.role(name))
+    for role in roles_with(top, &["command", "step", "finally", "image", "once"])
+        .into_iter()
+        .filter_map(|name| top.registry.role(name))
     {
         if role.kind == kind && groups.iter().all(|group| group.role.name != role.name) {
             groups.push(NodeGroup::new(*role, 1));
@@ -107,6 +109,7 @@ pub(super) fn read(
     application.main = match (section.get("command"), section.get("path")) {
         (Some(value), _) => Main::Command(command("command", value).unwrap_or_default()),
         (_, Some(_)) => Main::Path,
+        _ if runs_image(section, kind) => Main::Path,
         _ => Main::Idle,
     };
     application.step = section.get("step").map(|value| command("step", value).unwrap_or_default());
@@ -124,6 +127,12 @@ pub(super) fn read(
     application
 }
 
+/// Whether the role starts its image's own program. A client may need the image only for its commands.
+fn runs_image(section: &Section<'_>, kind: RoleKind) -> bool {
+    let has = |key: &str| section.get(key).is_some();
+    has("image") && (kind == RoleKind::System || has("args") || has("once") || !has("step") && !has("finally"))
+}
+
 fn check_combination(section: &Section<'_>, kind: RoleKind) {
     let refuse = |key: &str, why: &str, help: &str| {
         if let Some(place) = section.key_place(key) {
@@ -134,16 +143,16 @@ fn check_combination(section: &Section<'_>, kind: RoleKind) {
     if has("path") {
         refuse("command", "cannot be combined with `path`", "give each of them a role of its own");
     }
-    if kind == RoleKind::Workload && (has("path") || has("command")) {
+    if kind == RoleKind::Workload && (has("path") || has("command") || has("args")) {
         let help = "remove this role from [[workload]] to make it a server, or give `step` a role of its own";
         refuse("step", "cannot run beside the program of a client", help);
     }
-    if !has("path") {
-        refuse("args", "is only for `path`", "write the arguments in the command");
+    if !has("path") && (has("command") || !has("image")) {
+        refuse("args", "is only for `path` or an image's own program", "write the arguments in the command");
         refuse("other_path", "is only for `path`", "replace the command with `path` and `args`");
     }
-    if !has("step") && !has("finally") {
-        refuse("timeout", "is only for `step` and `finally`", "remove this key");
+    if !has("step") && !has("finally") && !has("health") {
+        refuse("timeout", "is only for `step`, `finally` and `health`", "remove this key");
     }
 }
 
@@ -155,8 +164,8 @@ pub(super) fn complete(top: &Section<'_>, scenario: &mut Scenario) {
         scenario.expect.oracles.iter().any(|name| matches!(*name, "delivery" | "at_least_once" | "delivery_order"));
     for program in scenario.groups.iter_mut().filter_map(|group| group.program.as_mut()) {
         let Some(executable) = &mut Arc::make_mut(&mut program.spec).executable else { continue };
-        let application = &mut Arc::make_mut(executable).application;
-        application.project = project.clone().map(PathBuf::into_os_string);
+        let Executable { application, container, .. } = Arc::make_mut(executable);
+        application.project = project.clone().filter(|_| container.is_none()).map(PathBuf::into_os_string);
         application.timeout = program.options.timeout.unwrap_or(TIMEOUT);
         application.acknowledges = is_listed || is_named;
     }

@@ -4,7 +4,9 @@
 
 pub use contract::program::Executable;
 
+use super::container;
 use super::reader::{Place, Placed, Section};
+use super::settings::ProgramOptions;
 use super::value::{integer, quoted};
 use crate::programs::installation::{SHELL, search, with_real_folder};
 use crate::registry::Registry;
@@ -20,7 +22,7 @@ use xxhash_rust::xxh3::xxh3_64_with_seed;
 /// The role in a registry of which each role with a `path` is a copy.
 pub const ROLE: &str = "executable";
 /// Each of these keys makes a role run executables.
-const RUNS: [&str; 4] = ["path", "command", "step", "finally"];
+const RUNS: [&str; 5] = ["path", "command", "step", "finally", "image"];
 /// A node's name must fit into a label of the DNS.
 const ROLE_BYTES_MAX: usize = 58;
 const DRAWS_MAX: usize = 64;
@@ -29,7 +31,9 @@ const BOUND_MAX: u64 = 1 << 53;
 
 /// Adds the contents of an executable's one or two files to a hash. A file that has vanished counts as empty.
 pub(crate) fn add_to_hash(mut hash: u64, executable: &Executable) -> u64 {
-    for path in [&executable.path].into_iter().chain(&executable.other_path) {
+    // The scenario's own hash has an image's digest.
+    for path in [&executable.path].into_iter().chain(&executable.other_path).filter(|_| executable.container.is_none())
+    {
         hash = xxh3_64_with_seed(&std::fs::read(path).unwrap_or_default(), hash);
     }
     hash
@@ -118,10 +122,21 @@ pub(super) fn bases(scenario: &Path, is_shrunk: bool, origin: Option<&str>) -> V
     bases
 }
 
-/// `None` if the table names nothing to run, or a wrong `path`.
-pub(super) fn read(section: &Section<'_>, role: &Role, bases: &[PathBuf]) -> Option<Executable> {
+/// `None` if the table names nothing to run, or a wrong `path` or `image`.
+pub(super) fn read(
+    section: &Section<'_>,
+    role: &Role,
+    options: &ProgramOptions,
+    bases: &[PathBuf],
+) -> Option<Executable> {
+    let has_image = section.get("image").is_some();
+    if !has_image {
+        container::refuse_keys(section);
+    }
     if RUNS.iter().all(|key| section.get(key).is_none()) {
-        for key in ["other_path", "mounts", "draws", "core", "setup", "timeout"] {
+        for key in
+            ["other_path", "mounts", "draws", "core", "setup", "timeout", "depends_on", "health", "once", "aliases"]
+        {
             if let Some(place) = section.key_place(key) {
                 reject(section, format!("`{key}` is only for an executable"), place, "add `path`, or remove this key");
             }
@@ -141,6 +156,11 @@ pub(super) fn read(section: &Section<'_>, role: &Role, bases: &[PathBuf]) -> Opt
     executable.sources = read_sources(section, bases);
     executable.mounts = read_mounts(section, bases);
     executable.draws = read_draws(section);
+    if has_image {
+        executable.container = Some(container::read(section, options, bases)?);
+        executable.path = section.name("path").map(|(path, _)| path.into()).unwrap_or_default();
+        return Some(executable);
+    }
     executable.other_path = read_path(section, "other_path", bases);
     executable.path = if section.get("path").is_some() { read_path(section, "path", bases)? } else { SHELL.into() };
     Some(executable)
@@ -232,7 +252,8 @@ fn read_draws(section: &Section<'_>) -> BTreeMap<String, u64> {
 pub(super) fn write(executable: &Executable) -> String {
     let shown = |path: &Path| quoted(&path.to_string_lossy());
     let mut text = String::new();
-    if executable.application.main == Main::Path {
+    text.extend(executable.container.iter().map(|it| format!("image = {}\n", quoted(&it.image.written))));
+    if executable.application.main == Main::Path && !executable.path.as_os_str().is_empty() {
         text += &format!("path = {}\n", shown(&executable.path));
     }
     if let Some(other) = &executable.other_path {

@@ -9,6 +9,7 @@ mod allowed;
 pub(crate) mod application;
 mod call;
 mod changes;
+pub(crate) mod container;
 mod date;
 pub mod executable;
 pub mod fork;
@@ -27,6 +28,7 @@ mod servers;
 pub(crate) mod settings;
 pub(crate) mod sizes;
 pub mod slot;
+mod start;
 mod steps;
 #[cfg(test)]
 mod tests;

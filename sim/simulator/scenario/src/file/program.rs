@@ -4,12 +4,12 @@ use super::executable::Executable;
 use super::reader::{Place, Placed, Section, found};
 use super::settings::ProgramOptions;
 use super::value::{NAME_MAX, key, path_on_disk, quoted};
-use super::{application, executable, keys};
+use super::{application, container, executable, keys, start};
 use crate::file::diagnostic::unknown;
 use crate::file::{Program, Scenario};
 use crate::programs::template;
 use crate::programs::template::Node;
-use contract::program::{Contents, ProgramSpec, directories_above};
+use contract::program::{Contents, Main, ProgramSpec, directories_above};
 use std::collections::BTreeMap;
 use std::net::Ipv4Addr;
 use std::path::{Path, PathBuf};
@@ -26,7 +26,7 @@ pub(super) fn read(top: &Section<'_>, scenario: &mut Scenario) {
     let roles: Vec<&str> = scenario.groups.iter().map(|group| group.role.name).collect();
     let nodes = roles.iter().map(|role| Node::new(role, 0, Ipv4Addr::UNSPECIFIED)).collect();
     let mut reader = Reader { top, scenario, nodes, room: FILES_MAX, missing: Vec::new(), copied: BTreeMap::new() };
-    let mut needs = Vec::new();
+    let mut sections = Vec::new();
     let mut shared = ProgramSpec::default();
     reader.read_env(top, &mut shared);
     for (role, place, value) in tables.entries() {
@@ -39,22 +39,28 @@ pub(super) fn read(top: &Section<'_>, scenario: &mut Scenario) {
         let mut program = shared.clone();
         reader.read_args(&section, &mut program);
         reader.read_env(&section, &mut program);
-        let executable = reader.read_executable(&section, group);
+        let options = ProgramOptions::read(&section, &[]);
+        let executable = reader.read_executable(&section, group, &options, !program.args.is_empty());
         reader.read_files(&section, &mut program, executable.as_ref());
         if executable.is_some() {
             reader.scenario.names_files = true;
         }
         program.executable = executable.map(Into::into);
         let (missing, copied) = (std::mem::take(&mut reader.missing), std::mem::take(&mut reader.copied));
-        let options = ProgramOptions::read(&section, &[]);
-        if let Some(command) = section.get("setup").filter(|_| options.setup.is_some()) {
-            reader.text("`setup`", command);
+        for (key, command) in [("setup", &options.setup), ("health", &options.health)] {
+            if let Some(command) = section.get(key).filter(|_| command.is_some()) {
+                reader.text(&format!("`{key}`"), command);
+            }
         }
-        needs.extend(section.get("setup_needs").map(|value| (group, value.span())));
         reader.scenario.groups[group].program = Some(Program { spec: program.into(), missing, copied, options });
+        sections.push((group, section));
     }
-    for (group, place) in needs {
-        reader.check_needs(group, place);
+    start::complete(&mut reader.scenario.groups);
+    for (group, section) in sections {
+        start::check(&section, reader.scenario, group);
+        if let Some(needs) = section.get("setup_needs") {
+            reader.check_needs(group, needs.span());
+        }
     }
 }
 
@@ -77,8 +83,14 @@ impl<'a> Reader<'_, 'a> {
         executable::bases(path.as_ref(), expect.signature.is_some(), expect.origin.as_deref())
     }
 
-    fn read_executable(&self, section: &Section<'a>, group: usize) -> Option<Executable> {
-        let mut executable = executable::read(section, &self.scenario.groups[group].role, &self.bases())?;
+    fn read_executable(
+        &mut self,
+        section: &Section<'a>,
+        group: usize,
+        options: &ProgramOptions,
+        has_args: bool,
+    ) -> Option<Executable> {
+        let mut executable = executable::read(section, &self.scenario.groups[group].role, options, &self.bases())?;
         let mut numbers = executable.draws.clone();
         numbers.insert("id".to_owned(), 0);
         executable.application = application::read(section, executable.kind, |key, value| {
@@ -88,6 +100,12 @@ impl<'a> Reader<'_, 'a> {
             }
             Some(command)
         });
+        if let Some(container) = &executable.container {
+            container::check(section, container, executable.application.main == Main::Path, has_args);
+            // So a token tells whether another machine has the same image.
+            let digest = container.image.digest.as_deref().unwrap_or_default();
+            self.scenario.hash = xxh3_64_with_seed(digest.as_bytes(), self.scenario.hash);
+        }
         Some(executable)
     }
 

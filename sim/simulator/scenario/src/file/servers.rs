@@ -3,7 +3,7 @@
 use super::reader::Placed;
 use toml::de::DeTable;
 
-/// Each of these keys makes a role a server, unless `[[workload]]` names it.
+/// Each of these keys makes a role a server, unless `[[workload]]` names it or it runs `once`.
 const SERVES: [&str; 2] = ["command", "image"];
 
 /// Whether the role of this `[program.ROLE]` is a server.
@@ -22,11 +22,16 @@ fn has_server(file: &DeTable<'_>) -> bool {
 }
 
 fn serves(file: &DeTable<'_>, role: &str) -> bool {
-    SERVES.iter().any(|key| has(file, role, key)) && !is_workload(file, role)
+    let is_once = value(file, role, "once").is_some_and(|it| it.get_ref().as_bool() == Some(true));
+    SERVES.iter().any(|key| has(file, role, key)) && !is_workload(file, role) && !is_once
 }
 
 fn has(file: &DeTable<'_>, role: &str, key: &str) -> bool {
-    file.get("program").and_then(|programs| programs.get_ref().get(role)?.get_ref().get(key)).is_some()
+    value(file, role, key).is_some()
+}
+
+fn value<'f, 'a>(file: &'f DeTable<'a>, role: &str, key: &str) -> Option<&'f Placed<'a>> {
+    file.get("program")?.get_ref().get(role)?.get_ref().get(key)
 }
 
 fn is_workload(file: &DeTable<'_>, role: &str) -> bool {

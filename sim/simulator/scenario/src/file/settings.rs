@@ -355,7 +355,7 @@ repeated! {
     finally: Form::Text,
         "A shell command that must pass after healing; or `{ received = COMMAND }`, which prints the ids of the steps \
          that took effect.";
-    timeout as Duration: Form::Time, "An attempt at `step` or `finally` is killed after this time; 10s if left out.";
+    timeout as Duration: Form::Time, "An attempt at `step`, `finally` or `health` is killed after this time; 10s if left out.";
     faults as bool: Form::Switch,
         "If false, no fault or action hits this role, as with a managed database. Others can still be cut off from it.";
     other_path: Form::Text, "The executable that a node runs during the fault `version_skew`.";
@@ -377,4 +377,18 @@ repeated! {
         "A shell command that prepares each node's disk, such as `initdb`. It runs once for all seeds, without faults.";
     setup_needs as Vec<String>: Form::Names(Vocabulary::Target),
         "The roles whose servers run during `setup`. Their disks keep what it changes.";
+    depends_on as Vec<String>: Form::Names(Vocabulary::Target),
+        "The roles that must be healthy, or have ended if they run `once`, before this one first starts.";
+    health as String: Form::Text, "A shell command that passes on the node once its server is ready.";
+    once as bool = false: Form::Switch,
+        "The program runs to its end once for all seeds, without faults, as a migration does.";
+    aliases as Vec<String>: Form::Names(Vocabulary::Target), "Further host names of the role.";
+    image: Form::Text,
+        "The role's own root, and by default its program: a name that the local Docker or Podman knows, an archive of \
+         `docker save`, an OCI layout, or a plain folder.";
+    user as String: Form::Text, "With `image`: who runs its programs, as `user` or `user:group`, by name or number.";
+    workdir as String: Form::Text, "With `image`: the working directory.";
+    stop_signal as String: Form::Text, "With `image`: the signal of a planned stop, such as `SIGINT`.";
+    volumes as Vec<String>: Form::Names(Vocabulary::Target),
+        "With `image`: folders that exist on the node's disk even if the image lacks them.";
 }

@@ -29,6 +29,7 @@ pub(crate) enum Standing {
 #[derive(Clone, Default)]
 pub(crate) struct FinalChecks {
     checkers: BTreeMap<ProcessId, Checker>,
+    idle: BTreeSet<ProcessId>,
     listings: BTreeMap<&'static str, Listing>,
     acknowledged: BTreeMap<Value, Time>,
     /// The output of a command is text, but a client program may have reported numbers.
@@ -51,7 +52,6 @@ struct Checker {
     node: String,
     role: &'static str,
     lists_received: bool,
-    is_idle: bool,
     latest: Option<Observed>,
     has_passed: bool,
     /// Its last failure before it first passed after the faults.
@@ -74,6 +74,10 @@ impl FinalChecks {
         let mut checks = FinalChecks { allows_duplicates, ..FinalChecks::default() };
         for (group, executable) in scenario.groups.iter().filter_map(|group| Some((group, group.executable()?))) {
             let application = &executable.application;
+            if application.main == Main::Idle && !application.takes_steps() || executable.start.is_once {
+                let nodes = scenario.nodes_where(|it, _| it.role.name == group.role.name);
+                checks.idle.extend(nodes.into_iter().flat_map(|node| plan.on_node(node)));
+            }
             let Some(check) = &application.finally else { continue };
             checks.timeout = checks.timeout.max(application.timeout);
             checks.listings.extend(check.lists_received.then(|| (group.role.name, Listing::default())));
@@ -84,7 +88,6 @@ impl FinalChecks {
                         node: node.name.clone(),
                         role: node.role,
                         lists_received: check.lists_received,
-                        is_idle: application.main == Main::Idle && !application.takes_steps(),
                         latest: None,
                         has_passed: false,
                         early_failure: None,
@@ -109,9 +112,9 @@ impl FinalChecks {
         self.checkers.contains_key(&process)
     }
 
-    /// Whether this process does nothing but wait for its check.
+    /// Whether this process does nothing, or only waits for its check.
     pub fn is_idle(&self, process: ProcessId) -> bool {
-        self.checkers.get(&process).is_some_and(|checker| checker.is_idle)
+        self.idle.contains(&process)
     }
 
     /// Drops the check of a node that is gone for good.
@@ -124,7 +127,7 @@ impl FinalChecks {
     pub fn see(&mut self, seen: &Observed) {
         match (&*seen.mark.kind, seen.mark.get("message"), self.checkers.get_mut(&seen.process)) {
             (CHECKED, _, Some(checker)) if self.awaited.remove(&seen.process) => checker.latest = Some(seen.clone()),
-            ("workload.done", _, None | Some(Checker { is_idle: false, .. })) => self.has_clients = true,
+            ("workload.done", ..) if !self.idle.contains(&seen.process) => self.has_clients = true,
             ("delivery.acked", Some(message), _) => _ = self.acknowledged.entry(message.clone()).or_insert(seen.at),
             ("delivery.sent", Some(message @ Value::Number(number)), _) => {
                 _ = self.sent.insert(number.to_string(), message.clone());

@@ -1,118 +1,45 @@
-//! Runs the set-up command of one role in a world of its own, beside the servers that it needs.
+//! Runs one stage of a set-up in a world of its own: commands, beside the servers that they need.
 
-use super::needs;
 use crate::failure::blame::Blame;
 use crate::failure::panics;
 use crate::failure::panics::{Caught, Interruption, Unwound};
-use crate::file::{NodeGroup, Scenario};
 use crate::judge::DONE;
 use crate::programs::host_files;
 use crate::programs::host_files::HostFiles;
-use crate::programs::installation::SHELL;
 use crate::programs::node_logs::{NodeLogs, node_of};
-use crate::programs::prepared::Prepared;
-use crate::programs::surroundings::Surroundings;
-use crate::programs::system_calls::CallLog;
-use contract::knobs::Knobs;
-use contract::plan::{PlanError, RoleKind};
-use contract::program::Main;
 use contract::{Duration, NodeId, Observed, ProcessId, Time};
-use kernel::{Settings, World};
+use kernel::World;
 use oracles::is_meant_as_assertion;
 use std::collections::BTreeSet;
-use std::sync::Arc;
 
 /// The virtual time for a command and the shutdown after it. `shrink` changes a scenario's limits, so they do not apply.
-const TIME_MAX: Duration = Duration::from_secs(300);
+pub(super) const TIME_MAX: Duration = Duration::from_secs(300);
 const SLICE: Duration = Duration::from_millis(100);
+/// Docker kills a container this long after its stop signal.
+const GRACE: Duration = Duration::from_secs(10);
 /// A server may fail until another one is up, but the command must not wait for it in vain.
 const SERVER_FAILURES_MAX: u32 = 24;
 
-pub(super) fn run_all(cluster: &Scenario, knobs: &[Knobs]) -> Result<Prepared, PlanError> {
-    let mut prepared = Prepared { calls: CallLog::new(cluster.strict_roles()), ..Prepared::default() };
-    let order = cluster.setup_order();
-    for (nth, &index) in order.iter().enumerate() {
-        let group = &cluster.groups[index];
-        // A seed of a sweep would generate the same random ids again.
-        let mut world = world_for(cluster, index, knobs, u64::MAX - nth as u64)?;
-        // Files and certificates must not come from the future of a later stage or of the run.
-        world.backdate(TIME_MAX * (order.len() - nth) as u32);
-        world.set_disk_templates(prepared.disks.clone());
-        let commands = cluster.nodes_where(|it, _| it.role.name == group.role.name);
-        let servers = cluster.nodes_where(|it, _| needs(group, it));
-        let mut stage = Stage::new(world, &commands, &servers, &mut prepared.host_files);
-        let ran = prepared.calls.collect(|| stage.run());
-        prepared.assertions.append(&mut stage.assertions);
-        if let Some(caught) = stage.shortage {
-            return Ok(Prepared { shortage: Some(caught), ..Prepared::default() });
-        } else if let Err(why) = ran {
-            let headline = format!("the set-up of `{}` in {} has failed: {why}", group.role.name, cluster.path);
-            let gaps = prepared.calls.unsimulated.iter().map(|answer| format!("not simulated: {answer}")).collect();
-            return Err(PlanError(
-                [vec![headline], stage.logs.last_lines(stage.world.plan()), gaps].concat().join("\n"),
-            ));
-        }
-        prepared.logs.inherit(&stage.logs);
-        prepared.disks.extend(commands.iter().chain(&servers).map(|node| (*node, stage.world.disk_template(*node))));
-    }
-    Ok(prepared)
-}
-
-/// A world without faults or quirks, in which one group runs its set-up command.
-fn world_for(cluster: &Scenario, index: usize, knobs: &[Knobs], seed: u64) -> Result<World, PlanError> {
-    let mut cluster = cluster.clone();
-    cluster.limits.requests = 1;
-    use_shell(&mut cluster.groups[index])?;
-    let mut world = World::new(Arc::new(cluster.build(knobs)?), &Settings::default(), seed);
-    world.simplify_threads();
-    if let Some(date) = cluster.date() {
-        world.set_date(date);
-    }
-    Ok(world)
-}
-
-/// Lets a group run its set-up command in place of its executable, with the same files and variables.
-fn use_shell(group: &mut NodeGroup) -> Result<(), PlanError> {
-    let program = group.program.as_mut().expect("`setup` is a key of a program");
-    let spec = Arc::make_mut(&mut program.spec);
-    let executable = Arc::make_mut(spec.executable.as_mut().expect("only an executable may have `setup`"));
-    let Surroundings { installation, search_path, .. } = Surroundings::of(executable, group.role.name)
-        .map_err(|error| PlanError(format!("cannot read `{}`: {error}", executable.path.display())))?;
-    let mut mounts = installation.mounts;
-    mounts.append(&mut executable.mounts);
-    // Like a client, the command is done when its first process exits, and is never restarted.
-    (executable.path, executable.mounts, executable.kind) = (SHELL.into(), mounts, RoleKind::Workload);
-    let script = program.options.setup.clone().expect("only a role with `setup` has a stage");
-    (executable.application.main, executable.application.finally) = (Main::Command(script), None);
-    executable.application.step = None;
-    spec.env.entry("PATH".to_owned()).or_insert(search_path);
-    spec.args.clear();
-    Ok(())
-}
-
-struct Stage<'a> {
-    world: World,
-    logs: NodeLogs,
+pub(super) struct Stage<'a> {
+    pub world: World,
+    pub logs: NodeLogs,
     host_files: &'a mut HostFiles,
     /// The commands that are still running.
     commands: BTreeSet<ProcessId>,
     servers: BTreeSet<ProcessId>,
-    assertions: Vec<Observed>,
-    shortage: Option<Caught>,
+    pub assertions: Vec<Observed>,
+    pub shortage: Option<Caught>,
 }
 
 impl<'a> Stage<'a> {
-    fn new(mut world: World, commands: &[NodeId], servers: &[NodeId], host_files: &'a mut HostFiles) -> Stage<'a> {
+    pub fn new(mut world: World, commands: &[NodeId], servers: &[NodeId], host_files: &'a mut HostFiles) -> Stage<'a> {
         for node in (0..world.plan().nodes.len() as u32).map(NodeId) {
             if !commands.contains(&node) && !servers.contains(&node) {
                 world.hold_node(node);
             }
         }
         world.back_off_restarts(servers, TIME_MAX);
-        let [commands, servers] = [commands, servers].map(|nodes| {
-            let all = (0..).map(ProcessId).zip(&world.plan().processes);
-            all.filter(|(_, process)| nodes.contains(&process.node)).map(|(id, _)| id).collect()
-        });
+        let [commands, servers] = [commands, servers].map(|nodes| processes_on(&world, nodes));
         Stage {
             world,
             logs: NodeLogs::default(),
@@ -124,18 +51,60 @@ impl<'a> Stage<'a> {
         }
     }
 
-    fn run(&mut self) -> Result<(), String> {
-        while let Some(&command) = self.commands.first() {
-            self.advance(command, "finished its command; if that waits for a server, name the role in `setup_needs`")?;
+    /// Runs until the commands have ended, and the servers that are awaited are healthy.
+    pub fn run(&mut self) -> Result<(), String> {
+        while let Some(awaited) = self.awaited() {
+            let goal = if self.commands.contains(&awaited) {
+                "finished its command; if that waits for a server, name the role in `depends_on` or `setup_needs`"
+            } else if self.world.restart_loops().iter().any(|(server, _)| *server == awaited) {
+                "stayed up"
+            } else {
+                "passed its `health`"
+            };
+            self.advance(awaited, goal)?;
             let loops = self.world.restart_loops();
-            let is_hopeless = |count| count >= SERVER_FAILURES_MAX || self.servers.len() == loops.len();
+            let started = self.servers.iter().filter(|server| self.has_its_turn(**server)).count();
+            let is_hopeless = |count| count >= SERVER_FAILURES_MAX || started == loops.len();
             if let Some((server, _)) = loops.iter().find(|(_, count)| is_hopeless(*count)) {
                 return Err(format!("{} cannot start", self.name(*server)));
             }
         }
-        self.servers.retain(|server| self.world.shut_down(*server));
-        while let Some(&server) = self.servers.iter().find(|server| self.world.is_up(**server)) {
+        Ok(())
+    }
+
+    /// A process that the stage waits for, and that itself waits for none.
+    fn awaited(&self) -> Option<ProcessId> {
+        let unhealthy = processes_on(&self.world, &Vec::from_iter(self.world.awaited_nodes()));
+        unhealthy.iter().chain(&self.commands).copied().min_by_key(|process| !self.has_its_turn(*process))
+    }
+
+    fn has_its_turn(&self, process: ProcessId) -> bool {
+        !self.world.waits_for_others(self.world.plan().processes[process.0 as usize].node)
+    }
+
+    /// Waits for those of these servers that handle their stop signal.
+    pub fn stop(&mut self, nodes: &[NodeId]) -> Result<(), String> {
+        let mut servers = processes_on(&self.world, nodes);
+        servers.retain(|server| self.world.shut_down(*server));
+        while let Some(&server) = servers.iter().find(|server| self.world.is_up(**server)) {
             self.advance(server, "stopped on SIGTERM")?;
+        }
+        Ok(())
+    }
+
+    /// Stops these servers as Docker does.
+    pub fn stop_or_kill(&mut self, nodes: &[NodeId]) -> Result<(), String> {
+        let (servers, deadline) = (processes_on(&self.world, nodes), self.world.now() + GRACE);
+        let stopping = Vec::from_iter(servers.iter().filter(|server| self.world.shut_down(**server)));
+        while self.world.now() < deadline
+            && let Some(server) = stopping.iter().find(|server| self.world.is_up(***server))
+        {
+            self.advance(**server, "stopped")?;
+        }
+        for server in servers {
+            if self.world.is_up(server) {
+                self.world.crash(server, TIME_MAX);
+            }
         }
         Ok(())
     }
@@ -177,4 +146,8 @@ impl<'a> Stage<'a> {
     fn name(&self, process: ProcessId) -> &str {
         &node_of(self.world.plan(), process).name
     }
+}
+
+fn processes_on(world: &World, nodes: &[NodeId]) -> BTreeSet<ProcessId> {
+    nodes.iter().flat_map(|node| world.plan().on_node(*node)).collect()
 }

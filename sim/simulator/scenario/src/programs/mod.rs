@@ -7,6 +7,7 @@ pub(crate) mod host_inputs;
 pub(crate) mod installation;
 pub(crate) mod node_logs;
 pub(crate) mod prepared;
+pub(crate) mod root;
 pub(crate) mod running;
 pub(crate) mod surroundings;
 pub(crate) mod system_calls;

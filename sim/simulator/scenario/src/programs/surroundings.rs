@@ -2,8 +2,9 @@
 
 #![allow(clippy::disallowed_methods, reason = "it finds the files that a scenario names")]
 
-use crate::programs::installation::{Installation, SYSTEM_PATH, search, search_path};
-use contract::program::{Executable, Main};
+use crate::programs::installation::{Installation, SHELL, SYSTEM_PATH, search, search_path};
+use crate::programs::root::has_file;
+use contract::program::{Container, Executable, Main};
 use std::collections::BTreeMap;
 use std::io;
 use std::path::{Path, PathBuf};
@@ -30,6 +31,10 @@ impl Surroundings {
     /// Looks the programs of a role up on this machine.
     pub fn of(executable: &Executable, role: &str) -> io::Result<Surroundings> {
         let application = &executable.application;
+        let names = application.commands().chain(executable.start.health.as_deref()).flat_map(command_names);
+        if let Some(container) = &executable.container {
+            return Ok(Surroundings::of_image(container, names));
+        }
         let mut installation = Installation::of(&executable.path, role)?;
         let project = application.project.as_ref().map(Path::new);
         let mut folders = Vec::new();
@@ -43,7 +48,7 @@ impl Surroundings {
             }
         }
         let mut programs = Vec::new();
-        for name in application.commands().flat_map(command_names) {
+        for name in names {
             let own = match project {
                 Some(project) if name.contains('/') && !name.starts_with('/') => Some(project.join(name)),
                 _ => own_folders
@@ -66,6 +71,18 @@ impl Surroundings {
             SYSTEM_PATH.to_owned()
         });
         Ok(Surroundings { installation, search_path: folders.join(":"), programs })
+    }
+
+    /// An image needs nothing of this machine.
+    fn of_image<'n>(container: &Container, names: impl Iterator<Item = &'n str>) -> Surroundings {
+        let search_path = container.env["PATH"].clone();
+        let is_program = |name: &&str| {
+            name.contains('/')
+                || search_path.split(':').any(|it| has_file(&container.image.root, &format!("{it}/{name}")))
+        };
+        let programs = names.filter(is_program).map(str::to_owned).collect();
+        let installation = Installation { path: SHELL.to_owned(), mounts: BTreeMap::new() };
+        Surroundings { installation, search_path, programs }
     }
 }
 

@@ -31,7 +31,7 @@ pub fn of_checks(scenario: &Scenario) -> Vec<PathBuf> {
 
 fn of_role(group: &NodeGroup) -> Vec<PathBuf> {
     let Some(executable) = group.executable() else { return Vec::new() };
-    let paths = [&executable.path].into_iter().chain(&executable.other_path);
+    let paths = [&executable.path].into_iter().chain(&executable.other_path).filter(|_| executable.container.is_none());
     let paths = paths.chain(executable.mounts.values()).chain(executable.sources.values());
     paths.filter_map(|path| real(path)).chain(mentioned(group, group.command_texts().into_iter())).collect()
 }

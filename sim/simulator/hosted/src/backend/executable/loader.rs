@@ -96,7 +96,7 @@ fn load_elf(os: &mut Os, image: &Image, elf: &Elf, command: &mut Command) -> Res
     }
     command.path.clone_from(&image.path);
     let mut stack = FirstStack::default();
-    let credentials = os.process().credentials;
+    let (users, groups) = (os.process().credentials.users, os.process().credentials.groups);
     let auxiliary = [
         (libc::AT_SYSINFO_EHDR, VDSO),
         (libc::AT_PAGESZ, PAGE),
@@ -107,10 +107,10 @@ fn load_elf(os: &mut Os, image: &Image, elf: &Elf, command: &mut Command) -> Res
         (libc::AT_PHNUM, elf.header_count),
         (libc::AT_BASE, linker_base),
         (libc::AT_ENTRY, base + elf.entry),
-        (libc::AT_UID, credentials.user as usize),
-        (libc::AT_EUID, credentials.user as usize),
-        (libc::AT_GID, credentials.group as usize),
-        (libc::AT_EGID, credentials.group as usize),
+        (libc::AT_UID, users[0] as usize),
+        (libc::AT_EUID, users[1] as usize),
+        (libc::AT_GID, groups[0] as usize),
+        (libc::AT_EGID, groups[1] as usize),
         (libc::AT_SECURE, 0),
         (libc::AT_RANDOM, stack.push(&os.entropy(16))),
         (libc::AT_PLATFORM, stack.push(b"x86_64\0")),

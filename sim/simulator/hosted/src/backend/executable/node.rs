@@ -134,6 +134,7 @@ impl Node {
     fn start(&mut self, mut command: Command) {
         let _caller = Caller::new(Box::new(kernel::Origin::default));
         self.os.add_sdk_variable(&mut command);
+        self.os.search_program(&mut command);
         match loader::load(&mut self.os, &mut command) {
             Ok(loaded) => {
                 let thread = self.adopt(loaded);
@@ -146,7 +147,10 @@ impl Node {
             }
             Err(stop) => {
                 let error = std::io::Error::from_raw_os_error(if let Stop::Errno(number) = stop { number } else { 0 });
-                let remedy = "install it, or add its folder to `mounts`";
+                let remedy = match self.os.setup.container() {
+                    Some(_) => "add it to the image or to `mounts`, or name another program",
+                    None => "install it, or add its folder to `mounts`",
+                };
                 self.os.fail_as(Blame::Machine, format!("the program needs {:?}: {error}; {remedy}", command.path));
             }
         }

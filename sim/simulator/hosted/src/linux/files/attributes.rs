@@ -43,12 +43,17 @@ impl Os {
 
     fn source_time(&self, inode: u64) -> Option<Duration> {
         let Provided::Mounted(file) = self.provided_inode(inode)? else { return None };
-        crate::bytecode::source_time(&file).map(Duration::from_secs)
+        let time = if file.is_pinned {
+            Some(file.metadata.mtime().max(0) as u64)
+        } else {
+            crate::bytecode::source_time(&file)
+        };
+        time.map(Duration::from_secs)
     }
 
-    /// What a program has set, or else what a mounted file has on this machine.
+    /// What a program has set, or else what a mounted file has in its image or on this machine.
     pub(super) fn permissions(&mut self, inode: u64) -> Option<u32> {
-        let set = self.attributes(inode).permissions;
+        let set = self.attributes(inode).permissions.or_else(|| Some(self.image_inode(inode)?.mode & PERMISSIONS));
         match self.provided_inode(inode) {
             Some(Provided::Mounted(file)) if self.is_read_only(inode) => Some(file.metadata.mode() & 0o555),
             Some(Provided::Mounted(file)) => set.or(Some(file.metadata.mode() & 0o755)),
@@ -58,7 +63,9 @@ impl Os {
 
     /// Reports an access that Linux would deny, because the mode lacks one of the bits `needed`.
     pub(super) fn note_if_forbidden(&mut self, inode: u64, needed: u32) {
-        if self.attributes(inode).permissions.is_some_and(|mode| mode & needed != needed) {
+        if self.attributes(inode).permissions.is_some_and(|mode| mode & needed != needed)
+            && self.process().credentials.user() != 0
+        {
             self.note_ignored("a file mode that denies access");
         }
     }
@@ -88,7 +95,7 @@ impl Os {
         self.note_entry(path);
         self.notify_entry(path, stat, libc::IN_CREATE);
         let permissions = Some(mode as u32 & PERMISSIONS & !self.process().umask);
-        let new = Attributes { permissions, ..created_at(self.clock(libc::CLOCK_REALTIME)) };
+        let new = Attributes { permissions, owner: self.creator(), ..created_at(self.clock(libc::CLOCK_REALTIME)) };
         self.files.inodes.links.remove(&stat.inode);
         self.update_attributes(stat.inode, Update::Implied, |it| *it = new);
     }

@@ -7,7 +7,6 @@ use super::encoding::to_bytes;
 use super::paths::{Lookup, NAME_MAX, device};
 use super::provided::{Provided, is_provided};
 use super::special::Special;
-use crate::abi::USER;
 use crate::abi::plain::zeroed;
 use crate::abi::syscall::{FileRef, MetadataCall, PathAt};
 use crate::linux::Os;
@@ -43,6 +42,7 @@ struct Status {
     len: u64,
     major: u32,
     links: u32,
+    owner: [u32; 2],
     attributes: Attributes,
 }
 
@@ -74,7 +74,7 @@ impl Os {
             // As on a file system without extended attributes.
             MetadataCall::Attribute => return decline(libc::ENOTSUP, "an extended attribute"),
             MetadataCall::ListAttributes => {}
-            MetadataCall::SetOwner { user, group } => check_owner([user, group])?,
+            MetadataCall::SetOwner { user, group } => self.set_file_owner(file, subject, [user, group])?,
         }
         match (operation, subject) {
             (MetadataCall::SetMode { .. } | MetadataCall::SetTimes { .. } | MetadataCall::SetOwner { .. }, _) => {
@@ -161,18 +161,23 @@ impl Os {
                 len: 0,
                 major: 0,
                 links: 1,
+                owner: self.creator().unwrap_or(self.usual_owner()),
                 attributes: created_at(Duration::ZERO),
             },
             Subject::Stored { stat: Stat { len, directory, inode }, is_named } => {
                 let mut attributes = Attributes { permissions: self.permissions(inode), ..self.attributes(inode) };
-                if let Some(Provided::Mounted(file)) = self.provided_inode(inode) {
+                if let Some(Provided::Mounted(file)) = self.provided_inode(inode)
+                    && !file.is_pinned
+                {
                     scenario::Aspect::Size.note_as(&file.source, || file.metadata.len());
                 }
                 if self.changes_constantly(inode) {
                     attributes.modified = self.clock(libc::CLOCK_REALTIME);
                 }
                 let links = self.links(inode).max(is_named.into());
-                let declared = self.setup.capabilities.default_permissions;
+                // An image's own entries have modes, and any user must get through the other directories.
+                let is_open = directory && self.setup.container().is_some();
+                let declared = self.setup.capabilities.default_permissions.filter(|_| !is_open);
                 let permissions = |usual| attributes.permissions.or(declared).unwrap_or(usual);
                 let (mode, len) = match self.special(inode) {
                     Some(Special::Link(target)) => (libc::S_IFLNK | 0o777, to_bytes(&target).len() as u64),
@@ -182,7 +187,7 @@ impl Os {
                     None => (libc::S_IFREG | permissions(0o644), len),
                 };
                 let major = if self.volume_of(inode) == Volume::Disk { DISK_MAJOR } else { 0 };
-                Status { mode, inode, len, major, links, attributes }
+                Status { mode, inode, len, major, links, owner: self.owner_of(inode), attributes }
             }
         }
     }
@@ -190,6 +195,22 @@ impl Os {
     fn set_permissions(&mut self, subject: Subject, mode: i32) -> Result<(), Stop> {
         let Subject::Stored { stat, .. } = subject else { return errno(libc::EPERM) };
         self.update_attributes(stat.inode, Update::Explicit, |it| it.permissions = Some(mode as u32 & PERMISSIONS));
+        Ok(())
+    }
+
+    fn set_file_owner(&mut self, file: FileRef<'_>, subject: Subject, wanted: [i32; 2]) -> Result<(), Stop> {
+        let Subject::Stored { stat, is_named } = subject else {
+            let old = self.status(subject).owner;
+            return self.new_owner(old, wanted).map(drop);
+        };
+        let old = self.owner_of(stat.inode);
+        let new = self.new_owner(old, wanted)?;
+        if new != old {
+            if is_named && is_provided(stat.inode) {
+                self.copy_up_subject(file)?;
+            }
+            self.update_attributes(stat.inode, Update::Explicit, |it| it.owner = Some(new));
+        }
         Ok(())
     }
 
@@ -223,7 +244,7 @@ impl Status {
         let split = |time: Duration| (time.as_secs() as i64, i64::from(time.subsec_nanos()));
         let mut stat: libc::stat = zeroed();
         (stat.st_dev, stat.st_ino, stat.st_nlink) = (libc::makedev(self.major, 0), self.inode, self.links.into());
-        (stat.st_mode, stat.st_uid, stat.st_gid) = (self.mode, USER, USER);
+        (stat.st_mode, stat.st_uid, stat.st_gid) = (self.mode, self.owner[0], self.owner[1]);
         (stat.st_size, stat.st_blksize, stat.st_blocks) = (self.len as i64, BLOCK_BYTES as i64, self.sectors() as i64);
         (stat.st_atime, stat.st_atime_nsec) = split(accessed);
         (stat.st_mtime, stat.st_mtime_nsec) = split(modified);
@@ -236,7 +257,7 @@ impl Status {
         let mut stat: libc::statx = zeroed();
         stat.stx_mask = libc::STATX_BASIC_STATS | libc::STATX_BTIME;
         (stat.stx_dev_major, stat.stx_ino, stat.stx_nlink) = (self.major, self.inode, self.links);
-        (stat.stx_mode, stat.stx_uid, stat.stx_gid) = (self.mode as u16, USER, USER);
+        (stat.stx_mode, stat.stx_uid, stat.stx_gid) = (self.mode as u16, self.owner[0], self.owner[1]);
         (stat.stx_size, stat.stx_blksize, stat.stx_blocks) = (self.len, BLOCK_BYTES as u32, self.sectors());
         let stamps = [&mut stat.stx_btime, &mut stat.stx_atime, &mut stat.stx_mtime, &mut stat.stx_ctime];
         for (stamp, time) in stamps.into_iter().zip([created, accessed, modified, changed]) {
@@ -273,9 +294,4 @@ fn file_system(magic: i64, space: Option<Space>) -> libc::statfs {
     stat.f_bavail = stat.f_bfree;
     (stat.f_files, stat.f_ffree) = (BLOCKS, BLOCKS);
     stat
-}
-
-/// A user and a group; -1 keeps the old one.
-fn check_owner(wanted: [i32; 2]) -> Result<(), Stop> {
-    if wanted.iter().all(|id| [-1, USER as i32].contains(id)) { Ok(()) } else { errno(libc::EPERM) }
 }

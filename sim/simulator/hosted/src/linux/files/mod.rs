@@ -22,6 +22,7 @@ mod names;
 mod network;
 mod open;
 pub mod overlay;
+mod owners;
 mod paths;
 mod processes;
 mod project;

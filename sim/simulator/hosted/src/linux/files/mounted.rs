@@ -9,6 +9,7 @@ use crate::abi::memory::Sink;
 use crate::linux::Os;
 use crate::linux::call::{Reply, Stop, errno};
 use crate::mounts::HostFile;
+use crate::setup::Command;
 use contract::Open;
 use contract::disk::Storage;
 use std::os::unix::fs::FileExt;
@@ -47,10 +48,10 @@ pub(super) fn read(file: &HostFile, offset: u64, into: Sink<'_>) -> Reply {
 }
 
 impl Os {
-    /// Opens a provided file. One of this machine becomes an input of the run.
+    /// Opens a provided file. One of this machine becomes an input of the run, unless the digest of an image covers it.
     pub(super) fn open_provided(&mut self, inode: u64) -> Result<Kind, Stop> {
         let Some(Provided::Mounted(file)) = self.provided_inode(inode) else { return Ok(Kind::Provided(Vec::new())) };
-        if !self.files.inputs.contains(&inode) {
+        if !file.is_pinned && !self.files.inputs.contains(&inode) {
             let hash = file.hash().map_err(|error| unreadable(&error))?;
             let source = file.compiled.as_ref().map(|compiled| compiled.source.as_str());
             let path = format!("/{}", source.or(self.provided_path(inode)).unwrap_or_default());
@@ -65,6 +66,17 @@ impl Os {
         match &self.files[self.file_at(descriptor, libc::EBADF).ok()?.id].kind {
             Kind::Mounted(file) if file.compiled.is_none() => Some(Arc::clone(file)),
             _ => None,
+        }
+    }
+
+    /// Looks a name without a slash up in `PATH`, as a container's runtime does with the program that it starts.
+    pub fn search_program(&mut self, command: &mut Command) {
+        let folders = command.env.iter().find_map(|it| it.to_str().ok()?.strip_prefix("PATH="));
+        let folders = folders.filter(|_| !command.path.contains('/')).into_iter().flat_map(|it| it.split(':'));
+        let mut paths = folders.map(|folder| format!("{folder}/{}", command.path));
+        let is_absent = |stop| matches!(stop, Stop::Errno(libc::ENOENT | libc::ENOTDIR | libc::EACCES));
+        if let Some(path) = paths.find(|path| !self.find_executable(path.as_bytes()).is_err_and(is_absent)) {
+            command.path = path;
         }
     }
 

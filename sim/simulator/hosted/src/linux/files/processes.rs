@@ -118,12 +118,20 @@ impl Os {
         }
         tree.line("status", format!("Name:\t{name}\nState:\t{letter} ({state})\nTgid:\t{process}\nPid:\t{number}"));
         tree.line("status", format!("PPid:\t{parent}"));
-        tree.line("status", format!("TracerPid:\t0\nUid:{0}\nGid:{0}\nFDSize:\t64\nGroups:\t1000", "\t1000".repeat(4)));
+        let credentials = &owner.credentials;
+        tree.line("status", "TracerPid:\t0");
+        for (name, [real, effective, saved]) in [("Uid", credentials.users), ("Gid", credentials.groups)] {
+            tree.line("status", format!("{name}:\t{real}\t{effective}\t{saved}\t{effective}"));
+        }
+        let groups = Vec::from_iter(credentials.supplementary.iter().map(u32::to_string));
+        tree.line("status", format!("FDSize:\t64\nGroups:\t{}", groups.join(" ")));
         tree.line("status", format!("VmPeak:\t{0:>8} kB\nVmSize:\t{0:>8} kB", VIRTUAL_BYTES >> 10));
         tree.line("status", format!("VmHWM:\t{0:>8} kB\nVmRSS:\t{0:>8} kB", RESIDENT_BYTES >> 10));
         tree.line("status", format!("Threads:\t{threads}\nSigQ:\t0/0"));
-        let sets = ["SigPnd", "ShdPnd", "SigBlk", "SigIgn", "SigCgt", "CapInh", "CapPrm", "CapEff"];
-        for (set, bits) in sets.into_iter().zip(self.signal_sets(owner, thread).into_iter().chain([0; 3])) {
+        let sets = ["SigPnd", "ShdPnd", "SigBlk", "SigIgn", "SigCgt", "CapInh", "CapPrm", "CapEff", "CapBnd", "CapAmb"];
+        let capabilities =
+            [credentials.inheritable, credentials.permitted, credentials.effective, credentials.bounding, 0];
+        for (set, bits) in sets.into_iter().zip(self.signal_sets(owner, thread).into_iter().chain(capabilities)) {
             tree.line("status", format!("{set}:\t{bits:016x}"));
         }
         if wanted == "status" {

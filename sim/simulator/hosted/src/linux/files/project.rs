@@ -18,10 +18,15 @@ impl Os {
     }
 
     /// Refuses to cache the bytecode of mounted code. Python does not sync it, and cannot start once a power loss has torn it.
+    /// The set-up of an image may cache it for all runs, because the usual images of Python come without any.
     pub(super) fn check_not_bytecode(&mut self, path: &str) -> Result<(), Stop> {
         let folder = path.strip_suffix("/__pycache__").or_else(|| parent(path).strip_suffix("/__pycache__"));
         let is_mounted =
             folder.is_some_and(|folder| self.setup.capabilities.has_loader && self.has_lower_directory(folder));
-        if is_mounted { errno(libc::EROFS) } else { Ok(()) }
+        if is_mounted && !(self.setup.container().is_some() && self.setup.is_set_up()) {
+            errno(libc::EROFS)
+        } else {
+            Ok(())
+        }
     }
 }

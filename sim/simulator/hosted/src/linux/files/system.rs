@@ -17,6 +17,10 @@ impl Os {
         let [top, second, third, fourth] = std::array::from_fn(|nth| path.split('/').nth(nth).unwrap_or_default());
         let mut tree = Tree::default();
         match top {
+            "etc" | "usr" if self.setup.container().is_some() => {
+                self.add_names(&mut tree);
+                return tree.0;
+            }
             "etc" => self.add_settings(&mut tree),
             "proc" => {
                 if second != "self" && second.parse::<u32>().is_err() {
@@ -52,14 +56,19 @@ impl Os {
         self.files.read_seed = self.random_word();
     }
 
-    fn add_settings(&self, tree: &mut Tree) {
+    /// The files that a node makes even if it has an image.
+    fn add_names(&self, tree: &mut Tree) {
         tree.line("etc/hostname", &self.setup.name);
+        self.add_hosts(tree);
+        tree.link("etc/mtab", "/proc/mounts");
+    }
+
+    fn add_settings(&self, tree: &mut Tree) {
+        self.add_names(tree);
         let id = (u128::from(self.setup.me.0) + 1).wrapping_mul(0x9e37_79b9_7f4a_7c15_f39c_c060_5ced_c835);
         tree.line("etc/machine-id", format!("{id:032x}"));
-        self.add_hosts(tree);
         tree.link("etc/localtime", "/usr/share/zoneinfo/UTC");
         tree.line("etc/timezone", "UTC");
-        tree.link("etc/mtab", "/proc/mounts");
     }
 
     /// Adds the files at and below `/top/second` that describe the network and the limits of the kernel.

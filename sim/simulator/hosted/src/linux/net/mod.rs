@@ -112,7 +112,7 @@ pub struct Net {
 
 impl Net {
     pub fn new(setup: &Setup, outside: &mut Outside) -> Net {
-        Net { zone: Zone::of(&setup.processes), ..Net::of(setup.me, setup.processes.len() as u32, outside) }
+        Net { zone: Zone::of(setup), ..Net::of(setup.me, setup.processes.len() as u32, outside) }
     }
 
     fn of(me: ProcessId, processes: u32, outside: &mut Outside) -> Net {

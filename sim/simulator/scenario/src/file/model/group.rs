@@ -90,7 +90,8 @@ impl NodeGroup {
     pub fn command_texts(&self) -> Vec<&str> {
         let commands = self.executable().into_iter().flat_map(|it| it.application.commands());
         let arguments = self.program.iter().flat_map(|it| &it.spec.args).map(String::as_str);
-        commands.chain(self.setup()).chain(arguments).collect()
+        let health = self.executable().and_then(|it| it.start.health.as_deref());
+        commands.chain(self.setup()).chain(health).chain(arguments).collect()
     }
 
     /// Whether the simulator takes steps on its nodes.

@@ -27,7 +27,12 @@ impl Scenario {
     /// The folders, and single files, that its nodes may read.
     pub fn input_folders(&self) -> Vec<&Path> {
         let projects = self.applications().filter_map(|it| it.project.as_deref()).map(Path::new);
-        self.executables().flat_map(|it| it.mounts.values().map(PathBuf::as_path)).chain(projects).collect()
+        let roots = self.executables().filter_map(|it| Some(&*it.container.as_ref()?.image.root));
+        self.executables()
+            .flat_map(|it| it.mounts.values().map(PathBuf::as_path))
+            .chain(projects)
+            .chain(roots)
+            .collect()
     }
 
     /// Where it differs from what its file says.

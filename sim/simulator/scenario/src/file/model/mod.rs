@@ -5,6 +5,7 @@ mod disk;
 mod entry;
 mod group;
 mod inputs;
+mod start;
 mod steps;
 mod switches;
 
@@ -201,7 +202,8 @@ impl Scenario {
 
     /// The files that [`Scenario::sweep_hash`] reads.
     pub fn executable_files(&self) -> Vec<PathBuf> {
-        self.executables().flat_map(|it| [it.path.clone()].into_iter().chain(it.other_path.clone())).collect()
+        let of_machine = self.executables().filter(|it| it.container.is_none());
+        of_machine.flat_map(|it| [it.path.clone()].into_iter().chain(it.other_path.clone())).collect()
     }
 
     /// Whether any role runs an executable.

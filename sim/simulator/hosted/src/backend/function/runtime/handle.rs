@@ -18,11 +18,11 @@ struct Cluster {
 static CLUSTER: OnceLock<Cluster> = OnceLock::new();
 
 pub(super) fn begin(setup: &Setup) {
-    CLUSTER.get_or_init(|| Cluster { me: setup.name.clone(), zone: Zone::of(&setup.processes) });
+    CLUSTER.get_or_init(|| Cluster { me: setup.name.clone(), zone: Zone::of(setup) });
 }
 
 pub(super) fn zone() -> &'static Zone {
-    static EMPTY: Zone = Zone { peers: Vec::new() };
+    static EMPTY: Zone = Zone { peers: Vec::new(), aliases: Vec::new() };
     CLUSTER.get().map_or(&EMPTY, |cluster| &cluster.zone)
 }
 

@@ -11,7 +11,7 @@ use contract::machine::{DiskTiming, InodeId};
 
 /// The disk numbers its root 0, which programs take for no inode. The numbers below this one are our own.
 const FIRST_INODE: u64 = 2;
-const TEMPORARY_INODE: u64 = 1;
+pub const TEMPORARY_INODE: u64 = 1;
 
 impl Os {
     /// Call it before the first lookup.

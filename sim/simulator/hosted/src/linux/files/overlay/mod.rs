@@ -24,6 +24,7 @@ use records::{Record, StandIn};
 use std::borrow::Cow;
 use std::collections::{BTreeMap, BTreeSet};
 
+pub use lookup::TEMPORARY_INODE;
 pub use records::{RECORDS_FOLDER, fuzz_record};
 
 /// The records of a disk. A *lower path* names an entry of the lower layer, and never changes.

@@ -1,0 +1,151 @@
+//! Reads the key `image` of `[program.ROLE]`, and the keys that override what the image says.
+
+use super::executable::{locate, reject};
+use super::reader::Section;
+use super::settings::ProgramOptions;
+use crate::image;
+use crate::programs::installation::SHELL;
+use crate::programs::root::{Account, has_file, resolve_in};
+use contract::program::{Container, Image};
+use std::collections::BTreeMap;
+use std::path::PathBuf;
+
+/// Docker's, for an image that has none.
+const PATH: &str = "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin";
+/// The names of Linux's signals on x86-64, from number 1 on.
+const SIGNALS: &str = "HUP INT QUIT ILL TRAP ABRT BUS FPE KILL USR1 SEGV USR2 PIPE ALRM TERM STKFLT CHLD CONT STOP TSTP \
+    TTIN TTOU URG XCPU XFSZ VTALRM PROF WINCH IO PWR SYS";
+const SIGRTMIN: i32 = 34;
+
+/// Rejects the keys that need an image, in a table without one.
+pub(super) fn refuse_keys(section: &Section<'_>) {
+    for key in ["user", "workdir", "stop_signal", "volumes"] {
+        if let Some(place) = section.key_place(key) {
+            reject(section, format!("`{key}` is only for an image"), place, "add `image`, or remove this key");
+        }
+    }
+}
+
+pub(super) fn read(section: &Section<'_>, options: &ProgramOptions, bases: &[PathBuf]) -> Option<Container> {
+    let (written, place) = section.name("image")?;
+    // The role is written again with this name, perhaps into another folder.
+    let located = locate(written, bases).and_then(|path| path.into_os_string().into_string().ok());
+    let image = image::open(located.as_deref().unwrap_or(written), bases)
+        .inspect_err(|error| reject(section, error.to_string(), place.clone(), &error.help()))
+        .ok()?;
+    let refuse = |key: &str, message: String, help: &str| {
+        reject(section, message, section.get(key).map_or(place.clone(), |it| it.span()), help);
+    };
+    if section.get("other_path").is_some() {
+        refuse("other_path", "`other_path` cannot be combined with `image`".to_owned(), "remove this key");
+    }
+    let account = Account::find(&image.root, options.user.as_ref().unwrap_or(&image.user))
+        .inspect_err(|why| refuse("user", why.clone(), r#"name one that it has, or a number, as in user = "1000""#));
+    let signal = options.stop_signal.as_ref().unwrap_or(&image.stop_signal);
+    let stop_signal = signal_number(signal);
+    if stop_signal.is_none() {
+        refuse("stop_signal", format!("{signal:?} is not a signal"), r#"write stop_signal = "SIGINT""#);
+    }
+    let Account { owner, groups, home } = account.ok()?;
+    let mut env = BTreeMap::from([("HOME".to_owned(), home), ("PATH".to_owned(), PATH.to_owned())]);
+    env.extend(image.env.iter().filter_map(|it| it.split_once('=')).map(|(name, it)| (name.into(), it.into())));
+    let workdir = resolve_in(&image.root, options.workdir.as_ref().unwrap_or(&image.workdir));
+    let volumes = image.volumes.iter().chain(options.volumes.iter().flatten());
+    let folders = volumes.map(|it| resolve_in(&image.root, it)).chain([workdir.clone()]);
+    Some(Container {
+        entry: entry(section, &image),
+        owner,
+        groups,
+        env,
+        folders: folders.filter(|it| !it.is_empty()).collect(),
+        workdir,
+        stop_signal: stop_signal?,
+        has_shell: has_file(&image.root, SHELL),
+        image,
+    })
+}
+
+/// As in Docker, another entry point also drops the image's arguments.
+fn entry(section: &Section<'_>, image: &Image) -> Vec<String> {
+    match section.name("path") {
+        Some((path, _)) => vec![path.to_owned()],
+        None if section.get("args").is_some() => image.entrypoint.clone(),
+        None => [&image.entrypoint[..], &image.cmd].concat(),
+    }
+}
+
+fn signal_number(written: &str) -> Option<i32> {
+    let written = written.to_ascii_uppercase();
+    let number = match written.trim_start_matches("SIG") {
+        "" => return signal_number("TERM"),
+        "RTMIN" => SIGRTMIN,
+        name => match name.strip_prefix("RTMIN+") {
+            Some(offset) => SIGRTMIN + i32::from(offset.parse::<u8>().ok()?),
+            None => name.parse().ok().or_else(|| Some(SIGNALS.split(' ').position(|it| it == name)? as i32 + 1))?,
+        },
+    };
+    (1..=64).contains(&number).then_some(number)
+}
+
+/// The image's own health check as a shell command, without placeholders.
+pub(super) fn health(image: &Image) -> Option<String> {
+    let command = match image.health.split_first()? {
+        (kind, words) if kind == "CMD" => shlex::try_join(words.iter().map(String::as_str)).ok()?,
+        (kind, [script]) if kind == "CMD-SHELL" => script.clone(),
+        _ => return None,
+    };
+    Some(command.replace("{{", "{{braces}}"))
+}
+
+/// Rejects what the image cannot run. `runs_entry` says whether the role starts the image's program.
+pub(super) fn check(section: &Section<'_>, container: &Container, runs_entry: bool, has_args: bool) {
+    let Container { image, entry, has_shell, .. } = container;
+    if runs_entry && entry.is_empty() && !has_args {
+        let what = if image.digest.is_some() { "image" } else { "folder" };
+        let place = section.get("image").map_or(section.place.clone(), |it| it.span());
+        reject(section, format!("this {what} names no program to start"), place, "add `command`, `path` or `args`");
+    }
+    for key in ["command", "step", "finally", "setup", "health"].into_iter().filter(|_| !has_shell) {
+        let value = section.get(key).map(|value| value.get_ref().get("received").unwrap_or(value));
+        if let Some(value) = value.filter(|it| it.get_ref().as_str().is_some_and(|text| plain_words(text).is_none())) {
+            let help = "write only a program and its arguments, or run this command in a role that has a shell";
+            reject(section, format!("`{key}` needs a shell, but the image has no {SHELL}"), value.span(), help);
+        }
+    }
+}
+
+/// The words of a shell command, if a shell would do nothing but split it and run them.
+pub fn plain_words(command: &str) -> Option<Vec<String>> {
+    let (mut quote, mut letters) = (None, command.trim().chars());
+    while let Some(letter) = letters.next() {
+        match (quote, letter) {
+            (Some(open), _) if open == letter => quote = None,
+            (Some('\''), _) => {}
+            (_, '\\') => _ = letters.next(),
+            (_, '$' | '`') | (None, '|' | '&' | ';' | '<' | '>' | '(' | ')' | '*' | '\n') => return None,
+            (None, '\'' | '"') => quote = Some(letter),
+            _ => {}
+        }
+    }
+    shlex::split(command).filter(|words| words.first().is_some_and(|first| !first.contains('=')))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn signals_have_names_and_numbers() {
+        let numbers = ["", "SIGINT", "quit", "SIGWINCH", "SYS", "9", "SIGRTMIN+3"].map(signal_number);
+        assert_eq!(numbers, [15, 2, 3, 28, 31, 9, 37].map(Some));
+        assert_eq!(["SIGNONE", "0", "65", "RTMIN+200"].map(signal_number), [None; 4]);
+    }
+
+    #[test]
+    fn only_words_and_quotes_need_no_shell() {
+        assert_eq!(plain_words(r#"/app 'a | $b' "c;'" d\&"#).unwrap(), ["/app", "a | $b", "c;'", "d&"]);
+        for command in ["a | b", "a \"$b\"", "A=1 b", "a\nb", "a 'b", "a *.sql", ""] {
+            assert_eq!(plain_words(command), None, "{command}");
+        }
+    }
+}

@@ -1,0 +1,54 @@
+//! The order in which the roles of a scenario start.
+
+use crate::file::{NodeGroup, Scenario};
+use contract::NodeId;
+use contract::plan::RoleKind;
+use contract::program::Start;
+use std::collections::{BTreeMap, BTreeSet};
+
+impl NodeGroup {
+    pub(crate) fn is_once(&self) -> bool {
+        self.executable().is_some_and(|it| it.start.is_once)
+    }
+
+    pub(crate) fn depends_on(&self) -> &[String] {
+        self.executable().map_or(&[], |it| &it.start.depends_on)
+    }
+}
+
+impl Scenario {
+    /// Whether its servers start in order, and for the first time in the set-up.
+    pub(crate) fn has_ordered_start(&self) -> bool {
+        let mut executables = self.groups.iter().filter_map(NodeGroup::executable);
+        executables.any(|it| it.start != Start::default() || it.container.is_some() && it.kind == RoleKind::System)
+    }
+
+    /// The indices of the groups of these roles, and of all that they depend on.
+    pub(crate) fn with_dependencies<'s>(&'s self, roles: impl IntoIterator<Item = &'s String>) -> BTreeSet<usize> {
+        let (mut found, mut open) = (BTreeSet::new(), Vec::from_iter(roles));
+        while let Some(role) = open.pop() {
+            let index = self.groups.iter().position(|group| group.role.name == role);
+            open.extend(index.filter(|it| found.insert(*it)).into_iter().flat_map(|it| self.groups[it].depends_on()));
+        }
+        found
+    }
+
+    /// The nodes of the groups with these indices.
+    pub(crate) fn nodes_of_groups(&self, indices: &BTreeSet<usize>) -> Vec<NodeId> {
+        self.nodes_where(|group, _| indices.iter().any(|it| self.groups[*it].role.name == group.role.name))
+    }
+
+    /// The nodes for which each node waits with its first start. Clients wait for all servers.
+    pub(crate) fn start_needs(&self) -> BTreeMap<NodeId, Vec<NodeId>> {
+        let mut needs = BTreeMap::new();
+        for group in &self.groups {
+            let needed = match group.role.kind {
+                RoleKind::Workload if !group.is_once() => self.nodes_where(|it, _| it.is_executable_server()),
+                _ => self.nodes_of_groups(&self.with_dependencies(group.depends_on())),
+            };
+            let nodes = self.nodes_where(|it, _| it.role.name == group.role.name);
+            needs.extend(nodes.into_iter().map(|node| (node, needed.clone())));
+        }
+        needs
+    }
+}
