@@ -99,7 +99,7 @@ impl Mounts {
 
     pub fn is_writable(&self, path: &str) -> bool {
         if self.image.is_some() {
-            return root::covers(path) || self.target(path).is_some();
+            return root::covers(path) || root::EDITABLE.contains(&path) || self.target(path).is_some();
         }
         let below = self.writable.and_then(|folder| path.strip_prefix(folder));
         below.is_some_and(|rest| rest.is_empty() || rest.starts_with('/'))

@@ -5,12 +5,16 @@ use contract::program::Image;
 use scenario::Aspect;
 use std::sync::Arc;
 
-/// The node makes these files itself, as a container's runtime does.
-const GENERATED: [&str; 5] = ["etc/gai.conf", "etc/hostname", "etc/hosts", "etc/mtab", "etc/resolv.conf"];
+/// The node makes these files itself, as a container's runtime does. Programs may then change them.
+pub const EDITABLE: [&str; 3] = ["etc/hostname", "etc/hosts", "etc/resolv.conf"];
+/// It makes these at each read.
+const GENERATED: [&str; 2] = ["etc/gai.conf", "etc/mtab"];
 
 /// Whether the image decides what is at this path.
 pub fn covers(path: &str) -> bool {
-    !matches!(path.split('/').next(), Some("" | "dev" | "proc" | "sys")) && !GENERATED.contains(&path)
+    !matches!(path.split('/').next(), Some("" | "dev" | "proc" | "sys"))
+        && !EDITABLE.contains(&path)
+        && !GENERATED.contains(&path)
 }
 
 /// What the image has at a path whose parent is a real directory in it. A link is never followed on this machine.

@@ -1,6 +1,6 @@
 //! The system calls on processes that need no registers.
 
-use super::memory::{In, Out};
+use super::memory::{In, Out, Text};
 
 /// In each call, the id 0 stands for the caller.
 #[derive(Clone, Copy)]
@@ -64,6 +64,7 @@ pub(crate) enum CredentialCall<'c> {
     SetIds(IdKind, [Option<u32>; 3]),
     Groups { into: Out<'c, u32> },
     SetGroups { list: In<'c, u32> },
+    ChangeRoot { path: Text<'c> },
     Capabilities { header: In<'c, [u32; 2]>, version: Out<'c, u32>, into: Out<'c, [u32; 6]> },
     SetCapabilities { header: In<'c, [u32; 2]>, version: Out<'c, u32>, sets: In<'c, [u32; 6]> },
 }

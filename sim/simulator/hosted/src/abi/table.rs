@@ -329,6 +329,7 @@ system_calls! {
     SYS_setregid: Simulated => credential(SetPair(IdKind::Group, [a, b].map(new_id)));
     SYS_setresuid: Simulated => credential(SetIds(IdKind::User, [a, b, c].map(new_id)));
     SYS_setresgid: Simulated => credential(SetIds(IdKind::Group, [a, b, c].map(new_id)));
+    SYS_chroot: Simulated => credential(ChangeRoot { path: text(a) });
     SYS_capget: Simulated => credential(Capabilities { header: input(a), version: output(a), into: output(b) });
     SYS_capset: Simulated => credential(SetCapabilities { header: input(a), version: output(a), sets: input(b) });
     SYS_getpriority: Simulated => Privilege(Niceness { which: a as u32, who: b as u32 });
@@ -340,7 +341,7 @@ system_calls! {
     SYS_sched_get_priority_max: Simulated => Privilege(PriorityBound { policy: a as i32, of_real_time: 99 });
 
     // No process has these privileges.
-    SYS_chroot | SYS_unshare: Fails(EPERM);
+    SYS_unshare: Fails(EPERM);
     SYS_acct | SYS_clock_settime | SYS_delete_module | SYS_finit_module | SYS_fsmount | SYS_fsopen | SYS_fspick
     | SYS_init_module | SYS_ioperm | SYS_iopl | SYS_kexec_file_load | SYS_kexec_load | SYS_mount | SYS_mount_setattr
     | SYS_move_mount | SYS_open_by_handle_at | SYS_pivot_root | SYS_reboot | SYS_setdomainname | SYS_sethostname

@@ -4,7 +4,7 @@
 //! in all of them. Here they belong to the process, for which such a repetition changes nothing.
 
 use super::Os;
-use super::call::{Reply, Stop, errno};
+use super::call::{Reply, Stop, decline, errno};
 use crate::abi::USER;
 use crate::abi::memory::{In, Out};
 use crate::abi::process::{CredentialCall, IdKind};
@@ -15,6 +15,7 @@ pub const CAP_CHOWN: u32 = 0;
 const CAP_SETGID: u32 = 6;
 const CAP_SETUID: u32 = 7;
 const CAP_SETPCAP: u32 = 8;
+const CAP_SYS_CHROOT: u32 = 18;
 /// `/proc/sys/kernel/cap_last_cap` names it too.
 const LAST_CAPABILITY: usize = 40;
 /// The bounding set that Docker gives a container.
@@ -199,6 +200,10 @@ impl Os {
                 return Ok(groups.len());
             }
             CredentialCall::SetGroups { list } => own.set_groups(list)?,
+            CredentialCall::ChangeRoot { .. } if !own.has(CAP_SYS_CHROOT) => return errno(libc::EPERM),
+            // Entry points use `chroot --userspec=USER /` only to change their user.
+            CredentialCall::ChangeRoot { path } if path.to_vec()? == b"/" => {}
+            CredentialCall::ChangeRoot { .. } => return decline(libc::EPERM, "`chroot` to another directory"),
             CredentialCall::Capabilities { header, version, into } => match capability_owner(header, version) {
                 // That is how a library asks for the version.
                 Err(Stop::Errno(libc::EINVAL)) if into.is_null() => {}

@@ -2,6 +2,7 @@
 
 pub(crate) mod child_time;
 pub(crate) mod contacts;
+mod editable;
 pub mod host_files;
 pub(crate) mod host_inputs;
 pub(crate) mod installation;

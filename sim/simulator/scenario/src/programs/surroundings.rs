@@ -2,10 +2,11 @@
 
 #![allow(clippy::disallowed_methods, reason = "it finds the files that a scenario names")]
 
+use crate::programs::editable;
 use crate::programs::installation::{Installation, SHELL, SYSTEM_PATH, search, search_path};
 use crate::programs::root::has_file;
 use contract::program::{Container, Executable, Main};
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::io;
 use std::path::{Path, PathBuf};
 
@@ -48,6 +49,7 @@ impl Surroundings {
             }
         }
         let mut programs = Vec::new();
+        let mut found_in = [&own_folders[..], &Vec::from_iter(executable.path.parent().map(Path::to_owned))].concat();
         for name in names {
             let own = match project {
                 Some(project) if name.contains('/') && !name.starts_with('/') => Some(project.join(name)),
@@ -58,12 +60,20 @@ impl Surroundings {
             };
             if let Some((own, project)) = own.zip(project) {
                 installation.mounts.extend(linked_installation(&own.with_file_name("python"), project, role));
+                found_in.extend(own.parent().map(Path::to_owned));
             } else if let Some(found) = search(name) {
                 folders.extend(add_program(&mut installation.mounts, &found, role)?.filter(|it| !folders.contains(it)));
+                found_in.extend(found.parent().map(Path::to_owned));
             } else {
                 continue;
             }
             programs.push(name.to_owned());
+        }
+        for source in BTreeSet::from_iter(found_in).iter().flat_map(|folder| editable::sources(folder)) {
+            // A node finds those in the project by itself.
+            if project.is_none_or(|project| !source.starts_with(project)) {
+                installation.mounts.insert(source.to_string_lossy().trim_start_matches('/').to_owned(), source);
+            }
         }
         folders.push(if application.main == Main::Path {
             search_path(&installation.path)

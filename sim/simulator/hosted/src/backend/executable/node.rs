@@ -147,11 +147,11 @@ impl Node {
             }
             Err(stop) => {
                 let error = std::io::Error::from_raw_os_error(if let Stop::Errno(number) = stop { number } else { 0 });
-                let remedy = match self.os.setup.container() {
-                    Some(_) => "add it to the image or to `mounts`, or name another program",
-                    None => "install it, or add its folder to `mounts`",
+                let (blame, remedy) = match self.os.setup.container() {
+                    Some(_) => (Blame::Program, "add it to the image or to `mounts`, or name another program"),
+                    None => (Blame::Machine, "install it, or add its folder to `mounts`"),
                 };
-                self.os.fail_as(Blame::Machine, format!("the program needs {:?}: {error}; {remedy}", command.path));
+                self.os.fail_as(blame, format!("the program needs {:?}: {error}; {remedy}", command.path));
             }
         }
     }

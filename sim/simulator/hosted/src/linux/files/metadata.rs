@@ -193,7 +193,10 @@ impl Os {
     }
 
     fn set_permissions(&mut self, subject: Subject, mode: i32) -> Result<(), Stop> {
-        let Subject::Stored { stat, .. } = subject else { return errno(libc::EPERM) };
+        let Subject::Stored { stat, .. } = subject else {
+            // An entry point opens its output to the user that it is about to become.
+            return if self.process().credentials.user() == 0 { Ok(()) } else { errno(libc::EPERM) };
+        };
         self.update_attributes(stat.inode, Update::Explicit, |it| it.permissions = Some(mode as u32 & PERMISSIONS));
         Ok(())
     }

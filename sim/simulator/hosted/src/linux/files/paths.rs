@@ -258,7 +258,8 @@ pub fn device(path: &str) -> Option<Object> {
         "dev/steps" => Some(Object::Steps(Vec::new())),
         "dev/zero" => Some(Object::Zero),
         "dev/random" | "dev/urandom" => Some(Object::Random),
-        "dev/stdout" | "dev/stderr" => Some(Object::Output),
+        // In a container, the streams of process 1 are its log.
+        "dev/stdout" | "dev/stderr" | "proc/1/fd/1" | "proc/1/fd/2" => Some(Object::Output),
         _ => None,
     }
 }

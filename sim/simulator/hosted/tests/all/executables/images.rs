@@ -58,9 +58,11 @@ fn a_folder_replaces_this_machine_and_a_node_changes_only_its_own_copy() {
         volumes = ['/new/volume']
         command = '''
             echo two >> /etc/edition; rm -f /bin/ls; echo >> /run/scenario; touch /new/volume/a
+            echo 10.9.9.9 far >> /etc/hosts; chmod 666 /dev/stdout; chroot / echo > /proc/1/fd/1
             exec nc -ll -p 80 -e cat /etc/edition'''
         finally = '''
             test "$(cat /run/given) $(id -u) $HOME $PWD" = "text 0 /root /"; test -s /run/scenario
+            grep -q far /etc/hosts; grep -q localhost /etc/hosts
             test ! -e /bin/ls -a ! -e /usr -a ! -e /app -a ! -e /etc/os-release -a -e /proc/self/stat'''
         [program.client]
         image = './root'
@@ -203,5 +205,27 @@ fn a_mount_replaces_a_system_folder_and_its_links_are_followed_on_the_node() {
     );
     let project = project.with("tree/v2/edition", "two\n").with("usr/share/edition", "own\n");
     shell(&project, "ln -s /srv/tree/v2 tree/current; ln -s /usr/bin /usr/lib* usr");
+    project.expect(Exit::Passed, RUN);
+}
+
+#[test]
+fn an_editable_install_outside_the_project_is_mounted() {
+    let project = Project::of("").with("shop/.venv/pyvenv.cfg", "").with("a/one.py", "1\n").with("b c/two.py", "2\n");
+    let home = project.0.path().display().to_string();
+    let packages = "shop/.venv/lib/python3.11/site-packages";
+    let url = format!(r#"{{"dir_info": {{"editable": true}}, "url": "file://{home}/b%20c"}}"#);
+    let project = project
+        .with(&format!("{packages}/__editable__.one-1.0.pth"), &format!("import sys\n{home}/a\n"))
+        .with(&format!("{packages}/two-1.0.dist-info/direct_url.json"), &url)
+        .with("shop/.venv/bin/python", "")
+        .with(
+            "test.toml",
+            &format!(
+                "project = 'shop'
+                limits.watch = '1s'
+                program.web.command = 'sleep 1000'
+                program.web.finally = 'cat {home}/a/one.py \"{home}/b c/two.py\"; test ! -e {home}/test.toml'"
+            ),
+        );
     project.expect(Exit::Passed, RUN);
 }

@@ -255,7 +255,7 @@ impl Scenario {
         let finally = self.applications().any(|it| it.finally.is_some()).then_some("finally");
         let holds_faults = self.options.budget.after_first_success == Some(true);
         let step = self.groups.iter().any(|it| it.takes_steps() && it.is_executable_server()).then_some("step");
-        setup.or(finally).or(step).or(holds_faults.then_some("budget.after_first_success"))
+        setup.or(finally).or(step).or(self.ordering_key()).or(holds_faults.then_some("budget.after_first_success"))
     }
 
     /// `budget.after_bootstrap`, which `after_first_success` and `ends_bootstrap` imply.

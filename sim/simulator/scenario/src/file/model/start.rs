@@ -3,7 +3,6 @@
 use crate::file::{NodeGroup, Scenario};
 use contract::NodeId;
 use contract::plan::RoleKind;
-use contract::program::Start;
 use std::collections::{BTreeMap, BTreeSet};
 
 impl NodeGroup {
@@ -19,8 +18,20 @@ impl NodeGroup {
 impl Scenario {
     /// Whether its servers start in order, and for the first time in the set-up.
     pub(crate) fn has_ordered_start(&self) -> bool {
-        let mut executables = self.groups.iter().filter_map(NodeGroup::executable);
-        executables.any(|it| it.start != Start::default() || it.container.is_some() && it.kind == RoleKind::System)
+        self.ordering_key().is_some()
+    }
+
+    /// A key because of which they do.
+    pub(super) fn ordering_key(&self) -> Option<&'static str> {
+        self.groups.iter().filter_map(NodeGroup::executable).find_map(|it| {
+            let keys = [
+                ("image", it.container.is_some() && it.kind == RoleKind::System),
+                ("depends_on", !it.start.depends_on.is_empty()),
+                ("health", it.start.health.is_some()),
+                ("once", it.start.is_once),
+            ];
+            keys.into_iter().find_map(|(key, is_set)| is_set.then_some(key))
+        })
     }
 
     /// The indices of the groups of these roles, and of all that they depend on.

@@ -67,14 +67,17 @@ impl Os {
         if target.is_read_only || !self.has_lower_contents(inode) {
             return Ok(target);
         }
-        let Kind::Mounted(original) = self.open_provided(inode)? else { return Ok(target) };
-        if original.metadata.len() > COPY_BYTES_MAX {
-            let what = format!("changing /{path}, which has over {} MiB,", COPY_BYTES_MAX >> 20);
-            return exceed(what, "move it out of the project");
-        }
-        let bytes = match &original.compiled {
-            Some(compiled) => compiled.bytes(),
-            None => std::fs::read(&original.source).inspect_err(crate::shortage::check).or(errno(libc::EIO))?,
+        let bytes = match (self.open_provided(inode)?, self.provided_inode(inode)) {
+            (Kind::Mounted(original), _) if original.metadata.len() > COPY_BYTES_MAX => {
+                let what = format!("changing /{path}, which has over {} MiB,", COPY_BYTES_MAX >> 20);
+                return exceed(what, "move it out of the project");
+            }
+            (Kind::Mounted(original), _) => match &original.compiled {
+                Some(compiled) => compiled.bytes(),
+                None => std::fs::read(&original.source).inspect_err(crate::shortage::check).or(errno(libc::EIO))?,
+            },
+            (_, Some(Provided::File(bytes))) => bytes,
+            _ => return Ok(target),
         };
         self.copy_up_name(path)?;
         self.with_timing(DiskTiming::Hidden, |os| {
