@@ -213,6 +213,7 @@ pub unsafe fn prctl_option<'c>(option: i32, argument: usize, len: usize) -> Sysc
         PR_GET_AUXV => Syscall::System(SystemCall::AuxiliaryVector { into: Sink::new(argument, len) }),
         PR_GET_NAME => of_process(ProcessOption::Name { into: Out::new(argument, THREAD_NAME_MAX + 1) }),
         PR_GET_PDEATHSIG => of_process(ProcessOption::OrphanSignal { into: output(argument) }),
+        PR_GET_CHILD_SUBREAPER => of_process(ProcessOption::AdoptsOrphans { into: output(argument) }),
         _ => of_process(ProcessOption::Plain { option, value: argument }),
     }
 }

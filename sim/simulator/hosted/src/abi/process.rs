@@ -21,6 +21,7 @@ pub(crate) enum ProcessCall<'c> {
 pub(crate) enum ProcessOption<'c> {
     Name { into: Out<'c, u8> },
     OrphanSignal { into: Out<'c, i32> },
+    AdoptsOrphans { into: Out<'c, i32> },
     Plain { option: i32, value: usize },
 }
 

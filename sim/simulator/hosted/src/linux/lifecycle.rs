@@ -91,11 +91,15 @@ impl Os {
         let mut signals = vec![(own.parent, own.exit_signal(exit))];
         let orphans = self.processes.iter().filter(|process| process.parent == id);
         signals.extend(orphans.map(|orphan| (orphan.id, own.signal(orphan.orphan_signal, libc::SI_USER))));
+        let mut ancestors = std::iter::successors(Some(own), |it| self.processes.find(it.parent).ok()).skip(1);
+        let heir = ancestors.find(|it| it.switches.adopts_orphans).map_or(INIT, |it| it.id);
         self.process_mut().state = if is_awaited { State::Zombie(exit) } else { State::Reaped };
         for orphan in self.processes.iter_mut().filter(|process| process.parent == id) {
-            orphan.parent = INIT;
-            if let State::Zombie(_) = orphan.state {
-                orphan.state = State::Reaped;
+            orphan.parent = heir;
+            match orphan.state {
+                State::Zombie(_) if heir == INIT => orphan.state = State::Reaped,
+                State::Zombie(exit) => signals.push((heir, orphan.exit_signal(exit))),
+                _ => {}
             }
         }
         self.threads.wake(|on, _| on == Wait::Child || on == Wait::Vfork(id));

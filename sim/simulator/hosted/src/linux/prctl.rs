@@ -18,6 +18,7 @@ impl Os {
                 into.write_at(0, &name)?;
             }
             ProcessOption::OrphanSignal { into } => into.write(self.process().orphan_signal)?,
+            ProcessOption::AdoptsOrphans { into } => into.write(switches.adopts_orphans.into())?,
             ProcessOption::Plain { option, value } => match (option, value) {
                 (libc::PR_CAPBSET_READ, capability) => return credentials.is_bounded(capability),
                 (libc::PR_CAPBSET_DROP, capability) => return credentials.drop_bound(capability),
@@ -28,6 +29,7 @@ impl Os {
                 (libc::PR_GET_KEEPCAPS, _) => return Ok(credentials.keeps_capabilities.into()),
                 (libc::PR_GET_NO_NEW_PRIVS, _) => return Ok(switches.gains_no_privileges.into()),
                 (libc::PR_GET_THP_DISABLE, _) => return Ok(switches.avoids_huge_pages.into()),
+                (libc::PR_SET_CHILD_SUBREAPER, _) => switches.adopts_orphans = value != 0,
                 (libc::PR_SET_DUMPABLE, 0 | 1) => switches.hides_memory = value == 0,
                 (libc::PR_SET_KEEPCAPS, 0 | 1) => credentials.keeps_capabilities = value == 1,
                 (libc::PR_SET_NO_NEW_PRIVS, 1) => switches.gains_no_privileges = true,

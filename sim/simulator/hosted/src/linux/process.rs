@@ -60,6 +60,7 @@ pub(crate) struct Process {
 /// The attributes that `prctl` turns on and off.
 #[derive(Clone, Copy, Default)]
 pub(crate) struct Switches {
+    pub adopts_orphans: bool,
     pub hides_memory: bool,
     pub gains_no_privileges: bool,
     pub avoids_huge_pages: bool,
@@ -196,6 +197,7 @@ impl Processes {
             descriptors: own.descriptors.clone(),
             working: own.working.clone(),
             credentials: own.credentials.clone(),
+            switches: Switches { adopts_orphans: false, ..own.switches },
             ..*own
         };
         self.all.retain(|process| process.state != State::Reaped);

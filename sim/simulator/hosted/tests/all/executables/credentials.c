@@ -1,4 +1,4 @@
-// Starts as root and gives that up in the ways of su-exec, setpriv and PostgreSQL. Run it on Linux to check it.
+// Does what entry points do: gives up root like su-exec and setpriv, and adopts orphans like tini.
 #define _GNU_SOURCE
 #include <errno.h>
 #include <fcntl.h>
@@ -67,6 +67,17 @@ static void with_capabilities(void) {
     CHECK(0);
 }
 
+static void as_init(void) {
+    int adopts, status;
+    CHECK(!prctl(PR_SET_CHILD_SUBREAPER, 1) && !prctl(PR_GET_CHILD_SUBREAPER, &adopts) && adopts);
+    if (!fork()) {
+        CHECK(!prctl(PR_GET_CHILD_SUBREAPER, &adopts) && !adopts);
+        if (!fork()) usleep(50000), exit(7);
+        exit(0);
+    }
+    CHECK(wait(&status) > 0 && status == 0 && wait(&status) > 0 && WEXITSTATUS(status) == 7);
+}
+
 int main(int count, char **args) {
     if (count > 1) {
         CHECK(has_users(70, 70, 70) && !syscall(SYS_capget, &header, sets) && !sets[0].permitted);
@@ -77,8 +88,8 @@ int main(int count, char **args) {
     struct __user_cap_header_struct unknown = {0, 0};
     CHECK(!syscall(SYS_capget, &unknown, NULL) && unknown.version == _LINUX_CAPABILITY_VERSION_3);
     CHECK(has_users(0, 0, 0) && !chmod(".", 0777) && !close(creat("given", 0600)) && !chown("given", 1, 2));
-    void (*ways[])(void) = {for_good, for_a_while, with_capabilities};
-    for (int nth = 0, status; nth < 3; nth++) {
+    void (*ways[])(void) = {for_good, for_a_while, with_capabilities, as_init};
+    for (int nth = 0, status; nth < 4; nth++) {
         if (!fork()) ways[nth](), exit(0);
         CHECK(wait(&status) > 0 && status == 0);
     }
