@@ -114,7 +114,8 @@ class Row:
         [summary] = json.loads(swept.stdout.splitlines()[-1])["scenarios"]
         seeds: dict[str, int] = {failure["signature"]: failure["first_seed"] for failure in summary["failures"]}
         for signature, seed in seeds.items():
-            if signature != self.signature:
+            # The signature of a loss ends with the role that has lost the job.
+            if signature != self.signature and not signature.startswith(f"{self.signature} in "):
                 self.refute(f"fails with {signature}, not {self.signature}: {STORMPROOF} run {scenario} --seed {seed}")
         return min(seeds.values(), default=None)
 

@@ -56,6 +56,7 @@ pub use judge::tested::Tested;
 pub use judge::{CHECKED, Judge, work};
 pub use preparation::cache::fuzz_setup_cache;
 pub use programs::child_time::ChildTime;
+pub use programs::handovers::Handover;
 pub use programs::host_inputs::{Aspect, HostInput, hash_file, note_unrecorded_input};
 pub use programs::installation::SHELL;
 pub use programs::node_logs::{NodeLog, is_output_shown};

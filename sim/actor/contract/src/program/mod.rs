@@ -4,11 +4,13 @@ mod application;
 mod checkpoints;
 mod image;
 mod start;
+mod test_template;
 
-pub use application::{Application, FinalCheck, Main};
+pub use application::{Application, FIRST_STEP_ID, FinalCheck, Main, OutsideService, WORKING};
 pub use checkpoints::Checkpoints;
 pub use image::{Container, Image, Inode};
 pub use start::{HEALTHY, Start};
+pub use test_template::{Script, ScriptKind, TestTemplate};
 
 use crate::plan::{Core, Role, RoleKind};
 use std::collections::BTreeMap;

@@ -9,18 +9,17 @@ use super::ids::Handle;
 use super::process::{Exit, State};
 use super::replies::{Ends, Refusal, Replies};
 use super::steps::Drawn;
+use super::test_template::Scripts;
 use super::{End, Os};
 use crate::setup::Command;
 use contract::history::{COMPLETE, INVOKE, Outcome};
 use contract::plan::RoleKind;
-use contract::program::{Application, Main};
-use contract::{Duration, Mark, Time, Value};
+use contract::program::{Application, FIRST_STEP_ID, Main};
+use contract::{Duration, Mark, ProcessId, Time, Value};
 use scenario::template::fill_step;
-use scenario::{CHECKED, NodeLog};
+use scenario::{CHECKED, Handover, NodeLog};
 use std::collections::BTreeMap;
 
-/// Seven digits keep an id apart from the ports, process ids and sizes in a log.
-const FIRST_ID: u64 = 7_000_000;
 /// Most servers listen after this time, so that the first attempt is not wasted.
 const FIRST_PAUSE: Duration = Duration::from_millis(100);
 /// The pause before a later step is one of these, in milliseconds.
@@ -33,6 +32,8 @@ pub(super) struct Jobs {
     phase: Phase,
     /// How many steps in a row have found a server unavailable.
     outages: usize,
+    /// The scripts of a test template run beside each other, and so are no part of `phase`.
+    pub scripts: Option<Box<Scripts>>,
 }
 
 #[derive(Default)]
@@ -64,13 +65,13 @@ struct Attempt {
 
 impl Jobs {
     pub fn is_idle(&self) -> bool {
-        matches!(self.phase, Phase::Idle)
+        matches!(self.phase, Phase::Idle) && self.scripts.as_ref().is_none_or(|it| it.is_idle())
     }
 
     #[inline]
     pub fn due(&self) -> Option<Time> {
         match self.phase {
-            Phase::Idle => None,
+            Phase::Idle => self.scripts.as_ref()?.due(),
             Phase::Running(_, Attempt { exit: Some(_), .. }) => Some(Time::ZERO),
             Phase::Pause(at) | Phase::Waiting(_, at) | Phase::Running(_, Attempt { deadline: at, .. }) => Some(at),
         }
@@ -86,6 +87,8 @@ impl Jobs {
             && attempt.shell == process
         {
             attempt.exit = Some(exit);
+        } else if let Some(scripts) = &mut self.scripts {
+            scripts.note_exit(process, exit);
         }
     }
 }
@@ -95,7 +98,7 @@ fn nth_wait(waits: &[u64], nth: usize) -> Duration {
 }
 
 impl Os {
-    fn application(&self) -> &Application {
+    pub(super) fn application(&self) -> &Application {
         self.setup.application().expect("only executables have jobs")
     }
 
@@ -118,8 +121,13 @@ impl Os {
 
     /// Lets a node that is healthy take its steps.
     fn begin_work(&mut self) {
-        if self.application().takes_steps() && !self.setup.is_set_up() {
+        if self.setup.is_set_up() {
+            return;
+        }
+        if self.application().step.is_some() {
             self.resume_steps();
+        } else if self.application().test_template.is_some() {
+            self.jobs.scripts = Some(Scripts::new(self.outside.now));
         }
     }
 
@@ -147,6 +155,7 @@ impl Os {
             Phase::Running(step, _) => Phase::Waiting(step, self.outside.now + FIRST_PAUSE),
             phase => phase,
         };
+        self.interrupt_scripts();
         if self.setup.application().is_none_or(|it| it.finally.is_none() && !it.takes_steps()) {
             return self.threads.end_all();
         }
@@ -160,7 +169,13 @@ impl Os {
     }
 
     pub(super) fn schedule_final_check(&mut self) {
-        self.jobs.phase = Phase::Waiting(Job::FinalCheck, self.outside.now);
+        if let Some(scripts) = &mut self.jobs.scripts {
+            scripts.request_check();
+        } else if self.application().outside.is_some() {
+            self.report_requests();
+        } else {
+            self.jobs.phase = Phase::Waiting(Job::FinalCheck, self.outside.now);
+        }
     }
 
     /// Goes on where the previous incarnation has ended, if there was one.
@@ -199,7 +214,7 @@ impl Os {
     /// Does what is due. If that starts an attempt, the current thread must load the returned command.
     pub fn advance_job(&mut self) -> Option<Command> {
         let job = match std::mem::take(&mut self.jobs.phase) {
-            Phase::Idle => return None,
+            Phase::Idle => return self.advance_scripts(),
             Phase::Pause(_) => self.begin_step_job(),
             Phase::Waiting(job, _) => job,
             Phase::Running(job, attempt) => {
@@ -218,20 +233,26 @@ impl Os {
             }
         };
         let command = self.setup.shell_command(text).expect("the scenario's reader has checked the command");
-        let shell = self.threads.first_number + self.threads.started;
-        self.threads.current = self.threads.spawn(None, shell);
-        self.processes.add_job(&self.setup, shell);
-        let [_, stdout, _] = self.open_standard_streams();
+        let (shell, stdout) = self.spawn_job();
         let deadline = self.outside.now + self.application().timeout;
         let (printed, log, replies) = Default::default();
         self.jobs.phase = Phase::Running(job, Attempt { shell, deadline, exit: None, stdout, printed, log, replies });
-        self.error_streams.begin_job();
         Some(command)
+    }
+
+    /// Makes the first process of a job current. Returns its id and its standard output.
+    pub(super) fn spawn_job(&mut self) -> (u32, Handle) {
+        let id = self.threads.first_number + self.threads.started;
+        self.threads.current = self.threads.spawn(None, id);
+        self.processes.add_job(&self.setup, id);
+        let [_, stdout, _] = self.open_standard_streams();
+        self.error_streams.begin_job();
+        (id, stdout)
     }
 
     fn begin_step_job(&mut self) -> Job {
         let Drawn { step, id, draws } = self.draw_step();
-        let id = FIRST_ID + id;
+        let id = FIRST_STEP_ID + id;
         self.keep_place(&Vec::from_iter([id].into_iter().chain(draws.values().copied())));
         let command = self.step_command(id, draws);
         self.outside.describe_step(step, &Vec::from_iter(command.split_whitespace()).join(" "));
@@ -250,8 +271,12 @@ impl Os {
         self.outside.mark(Mark::new(INVOKE).with("id", id).with("action", "step").with("input", id));
     }
 
-    /// Keeps the output of a final check.
+    /// Keeps the output of a final check or a script.
     pub(super) fn capture(&mut self, stream: Handle, bytes: &[u8]) {
+        let session = self.process().session;
+        if let Some(scripts) = &mut self.jobs.scripts {
+            scripts.capture(session, bytes);
+        }
         if self.process().is_job
             && let Phase::Running(Job::FinalCheck, attempt) = &mut self.jobs.phase
         {
@@ -270,6 +295,20 @@ impl Os {
             && let Some(replies) = self.jobs.replies()
         {
             replies.add_sent(ends, bytes);
+        }
+    }
+
+    /// Follows what a process sends to another node.
+    #[inline]
+    pub(super) fn note_handover(&mut self, to: ProcessId, is_request: bool, bytes: &[u8]) {
+        if self.process().is_job
+            && let Some(replies) = self.jobs.replies()
+        {
+            replies.has_remote_peer = true;
+        }
+        if self.setup.application().is_some_and(|it| it.acknowledges) && !self.outside.is_replay() {
+            let handover = Handover { to, at: self.outside.true_time(), is_request };
+            NodeLog::update(self.setup.me, |log| log.handovers.note(bytes, handover));
         }
     }
 
@@ -335,7 +374,7 @@ impl Os {
             let lines = printed.trim_start_matches('\u{feff}').lines().map(str::trim);
             let lines = lines.filter(|line| !line.is_empty() && !super::reports::is_sdk_greeting(line));
             let mark = Mark::new(CHECKED).with("lines", Value::List(lines.map(Value::from).collect()));
-            if attempt.replies.has_remote_peer() { mark.with("remote", true) } else { mark }
+            if attempt.replies.has_remote_peer { mark.with("remote", true) } else { mark }
         };
         self.outside.mark(mark);
     }

@@ -42,6 +42,7 @@ mod strace;
 mod system;
 pub mod tasks;
 mod termination;
+mod test_template;
 pub mod threads;
 mod time;
 mod waiting;

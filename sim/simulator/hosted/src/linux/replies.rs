@@ -16,6 +16,8 @@ pub(super) type Ends = (SocketAddr, SocketAddr);
 pub(super) struct Replies {
     connections: BTreeMap<Ends, Streams>,
     reads: usize,
+    /// Whether the attempt has talked to another node. The addresses do not tell, because `localhost` may lead to one.
+    pub has_remote_peer: bool,
 }
 
 #[derive(Default)]
@@ -47,11 +49,6 @@ struct Exchange<'a> {
 }
 
 impl Replies {
-    /// Whether the attempt has talked to another node.
-    pub fn has_remote_peer(&self) -> bool {
-        self.connections.keys().any(|(local, remote)| local.ip() != remote.ip() && !remote.ip().is_loopback())
-    }
-
     pub fn add_sent(&mut self, ends: Ends, bytes: &[u8]) {
         let sent = &mut self.connections.entry(ends).or_default().sent;
         sent.extend(&bytes[..bytes.len().min(STREAM_MAX - sent.len())]);

@@ -7,6 +7,7 @@ use super::ids::Handle;
 use crate::abi::memory::Source;
 use crate::setup::Command;
 use contract::history::{COMPLETE, INVOKE};
+use contract::machine::{Claim, SHARED_MEMORY};
 use oracles::{Ending, parse_fact, parse_sdk_record};
 use scenario::Blame;
 use std::ffi::CString;
@@ -15,6 +16,8 @@ const LINE_MAX: usize = 16 << 20;
 /// An error shows so much of its line.
 const SHOWN_BYTES: usize = 200;
 const SDK_VARIABLE: &str = "ANTITHESIS_SDK_LOCAL_OUTPUT=";
+/// Programs without an SDK append their records to `sdk.jsonl` in this folder. No fault of the disk reaches `/dev/shm`.
+const FOLDER_VARIABLE: &str = "ANTITHESIS_OUTPUT_DIR=";
 /// The SDKs for Python, Java and JavaScript print such a line when they are loaded.
 const SDK_GREETINGS: [&str; 2] = ["Assertion output will be sent to: ", "Failed to load libvoidstar at "];
 
@@ -39,6 +42,11 @@ impl Os {
             && !command.env.iter().any(|it| it.as_bytes().starts_with(SDK_VARIABLE.as_bytes()))
         {
             command.env.extend(CString::new([SDK_VARIABLE, Dialect::Antithesis.device()].concat()));
+        }
+        if self.setup.application().is_some_and(|it| it.is_beside_test_template)
+            && !command.env.iter().any(|it| it.as_bytes().starts_with(FOLDER_VARIABLE.as_bytes()))
+        {
+            command.env.extend(CString::new(format!("{FOLDER_VARIABLE}/{SHARED_MEMORY}")));
         }
     }
 
@@ -90,6 +98,9 @@ impl Os {
             Dialect::Antithesis => parse_sdk_record(line),
         };
         match parsed {
+            Ok(None) if String::from_utf8_lossy(line).contains("\"antithesis_setup\"") => {
+                self.outside.tell_machine(|machine| machine.claim(Claim::SetupComplete));
+            }
             Ok(None) => {}
             Ok(Some(mark)) => {
                 if let Some(step) = self.steps.take_undescribed() {

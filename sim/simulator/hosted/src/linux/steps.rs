@@ -145,7 +145,7 @@ impl Os {
         self.outside.ask_steps(|steps| steps.map_or(own, |steps| steps.begin()))
     }
 
-    fn draw(&mut self, drawn: u64, bound: u64) -> u64 {
+    pub(super) fn draw(&mut self, drawn: u64, bound: u64) -> u64 {
         self.outside.ask_steps(|steps| steps.map_or(drawn, |steps| steps.draw(drawn, bound)))
     }
 

@@ -10,6 +10,7 @@ use crate::work::is_success;
 use crate::world::World;
 use contract::history::{COMPLETE, INVOKE, Outcome};
 use contract::plan::RoleKind;
+use contract::program::WORKING;
 use contract::{Mark, NodeId, ProcessId};
 
 /// A hastened occurrence begins within `2^n` nanoseconds of its operation, with `n` between these: 65 µs to 67 ms.
@@ -50,6 +51,9 @@ impl World {
                 self.work.undisturbed.extend(mark.number("id"));
             }
             self.keep_pace(at.max(self.now), mark.number("id"));
+            self.follow_own_step(process);
+        } else if mark.kind == WORKING {
+            self.keep_pace(at.max(self.now), None);
             self.follow_own_step(process);
         } else if mark.kind == COMPLETE {
             if let Some(id) = mark.number("id") {

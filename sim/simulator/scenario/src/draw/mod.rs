@@ -91,12 +91,12 @@ impl Scenario {
     }
 
     /// `budget.after_first_success`. A crash before the first write puts nothing at risk, so most seeds of an
-    /// application wait by default. A script has its own times.
+    /// application wait by default. A script has its own times. A test template begins without faults.
     pub fn holds_faults(&self, seed: u64) -> bool {
         let is_open = || self.swarm.faults && self.has_step_command() && self.faults.iter().all(|it| !it.scripted);
         let is_at_once = || !self.has_ordered_start() && Draws { seed }.one_in("faults/at once", 4);
         let drawn = || !self.faults.is_empty() && is_open() && !is_at_once();
-        self.options.budget.after_first_success.unwrap_or_else(drawn)
+        self.options.budget.after_first_success.unwrap_or_else(|| self.has_test_template() || drawn())
     }
 
     /// The time that the faults are spread over, if they may go on for `safety`. Most of an application's time is a

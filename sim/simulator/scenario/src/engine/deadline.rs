@@ -22,7 +22,9 @@ impl Engine {
             self.judge.is_cut_short = progress > healed && now.since(progress) < self.scenario.limits.liveness / 2;
             return false;
         }
-        let usual = progress.max(healed) + self.scenario.limits.liveness;
+        // A script of a test template shows no progress until it ends.
+        let script = self.scenario.applications().find(|it| it.test_template.is_some()).map(|it| it.timeout);
+        let usual = progress.max(healed) + self.scenario.limits.liveness + script.unwrap_or_default();
         let deadline = match activity.first_success {
             _ if !self.scenario.has_step_command() => usual,
             // A restart takes as long as the first start did.

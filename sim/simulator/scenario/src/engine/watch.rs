@@ -78,7 +78,9 @@ impl Engine {
         // A stored run must show its failure, and a control run must be comparable.
         let is_full = self.seed.is_multiple_of(WATCHING_SEEDS) || self.scenario.stores_a_run() || self.start.is_none();
         let care = if is_full { Care::Full } else { Care::Frugal };
-        let (length, calls) = (limits.watch.unwrap_or(WATCH), self.judge.logs.system_calls());
+        // The last script of a test template runs once, and may leave the system in any state.
+        let usual = if self.scenario.has_test_template() { Duration::ZERO } else { WATCH };
+        let (length, calls) = (limits.watch.unwrap_or(usual), self.judge.logs.system_calls());
         Watch {
             plan: WatchPlan::new(care, now, length, self.scenario.limits.liveness, calls),
             waits_for: Wait::Look(now + limits.settle.unwrap_or(SETTLE)),
@@ -163,6 +165,10 @@ impl Engine {
             let forgives = self.judge.final_checks.has_relapsed() && self.forgives_relapses();
             self.marks.extend(self.judge.final_checks.decide(now, forgives));
             self.check_marks(Ok(()));
+            // A failure that was stored without the role stays the same failure.
+            if self.judge.violation().map(oracles::Violation::signature) != self.known_failure {
+                self.judge.locate_loss();
+            }
         }
     }
 

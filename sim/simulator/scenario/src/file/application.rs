@@ -8,11 +8,13 @@ use super::value::quoted;
 use crate::file::{Limits, NodeGroup, Scenario};
 use contract::Duration;
 use contract::plan::RoleKind;
-use contract::program::{Application, Executable, FinalCheck, Main};
+use contract::program::{Application, Executable, FinalCheck, Main, OutsideService};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 const TIMEOUT: Duration = Duration::from_secs(10);
+/// A script of a test template may be a whole test suite.
+const SCRIPT_TIMEOUT: Duration = Duration::from_secs(300);
 /// The defaults of `limits.settle` and `limits.watch`. Graphile Worker takes a job back after four hours, and SQS after
 /// at most twelve.
 pub(crate) const SETTLE: Duration = Duration::from_secs(5);
@@ -31,12 +33,12 @@ fn roles_with<'a>(top: &Section<'a>, keys: &[&str]) -> Vec<&'a str> {
 
 /// Whether the file describes its nodes by their commands, and so needs neither `title` nor `nodes`.
 pub(super) fn is_one(top: &Section<'_>) -> bool {
-    !roles_with(top, &["command", "step", "image"]).is_empty()
+    !roles_with(top, &["command", "step", "image", "test_template"]).is_empty()
 }
 
 /// Gives one node to each role of this kind that has a shell command, and that the file does not count.
 pub(super) fn add_groups(top: &Section<'_>, kind: RoleKind, groups: &mut Vec<NodeGroup>) {
-    for role in roles_with(top, &["command", "step", "finally", "image", "once"])
+    for role in roles_with(top, &["command", "step", "finally", "image", "once", "test_template", "outside"])
         .into_iter()
         .filter_map(|name| top.registry.role(name))
     {
@@ -46,19 +48,10 @@ pub(super) fn add_groups(top: &Section<'_>, kind: RoleKind, groups: &mut Vec<Nod
     }
 }
 
-/// Notes the roles that `faults = false` spares. The faults are read before the programs, and need to know.
-pub(super) fn spare_groups(top: &Section<'_>, groups: &mut [NodeGroup]) {
-    for group in groups {
-        let program = top.get("program").and_then(|programs| programs.get_ref().get(group.role.name));
-        let stated = program.and_then(|it| it.get_ref().get("faults")?.get_ref().as_bool());
-        group.is_spared = stated == Some(false);
-    }
-}
-
 /// Each step and each restart of an application costs real time, so its runs are short by default. With a `step`, the
 /// faults end with the work.
 pub(super) fn usual_limits(top: &Section<'_>) -> Limits {
-    let safety = if roles_with(top, &["step"]).is_empty() { PACE } else { PACES * PACE };
+    let safety = if roles_with(top, &["step", "test_template"]).is_empty() { PACE } else { PACES * PACE };
     Limits { requests: 16, safety, liveness: Duration::from_secs(30), ..Limits::default() }
 }
 
@@ -113,6 +106,7 @@ pub(super) fn read(
         _ => Main::Idle,
     };
     application.step = section.get("step").map(|value| command("step", value).unwrap_or_default());
+    application.outside = super::outside::read(section);
     application.finally = section.get("finally").and_then(|value| {
         let Some(table) = value.get_ref().as_table() else {
             return Some(FinalCheck { command: command("finally", value)?, lists_received: false });
@@ -130,7 +124,11 @@ pub(super) fn read(
 /// Whether the role starts its image's own program. A client may need the image only for its commands.
 fn runs_image(section: &Section<'_>, kind: RoleKind) -> bool {
     let has = |key: &str| section.get(key).is_some();
-    has("image") && (kind == RoleKind::System || has("args") || has("once") || !has("step") && !has("finally"))
+    has("image")
+        && (kind == RoleKind::System
+            || has("args")
+            || has("once")
+            || !["step", "finally", "test_template"].into_iter().any(has))
 }
 
 fn check_combination(section: &Section<'_>, kind: RoleKind) {
@@ -144,30 +142,67 @@ fn check_combination(section: &Section<'_>, kind: RoleKind) {
         refuse("command", "cannot be combined with `path`", "give each of them a role of its own");
     }
     if kind == RoleKind::Workload && (has("path") || has("command") || has("args")) {
-        let help = "remove this role from [[workload]] to make it a server, or give `step` a role of its own";
-        refuse("step", "cannot run beside the program of a client", help);
+        let help = "remove this role from [[workload]] to make it a server, or give this key a role of its own";
+        for key in ["step", "test_template"] {
+            refuse(key, "cannot run beside the program of a client", help);
+        }
     }
     if !has("path") && (has("command") || !has("image")) {
         refuse("args", "is only for `path` or an image's own program", "write the arguments in the command");
         refuse("other_path", "is only for `path`", "replace the command with `path` and `args`");
     }
-    if !has("step") && !has("finally") && !has("health") {
-        refuse("timeout", "is only for `step`, `finally` and `health`", "remove this key");
+    if has("test_template") {
+        for key in ["step", "finally", "draws"] {
+            refuse(key, "cannot be combined with `test_template`", "give it a role of its own");
+        }
+    } else if !has("step") && !has("finally") && !has("health") {
+        refuse("timeout", "is only for `step`, `finally`, `health` and `test_template`", "remove this key");
     }
 }
 
 /// Gives each executable what follows from the rest of the file.
 pub(super) fn complete(top: &Section<'_>, scenario: &mut Scenario) {
     let project = read_project(top, scenario);
-    let is_listed = scenario.lists_received();
+    check_single_nodes(top, scenario);
+    let has_steps = scenario.applications().any(|it| it.step.is_some());
+    let must_get_ids = |service: &OutsideService| has_steps && service.effects.as_ref().is_none_or(|it| !it.is_empty());
+    let is_listed = scenario.lists_received() || scenario.applications().flat_map(|it| &it.outside).any(must_get_ids);
+    let has_test_template = scenario.has_test_template();
     let is_named =
         scenario.expect.oracles.iter().any(|name| matches!(*name, "delivery" | "at_least_once" | "delivery_order"));
     for program in scenario.groups.iter_mut().filter_map(|group| group.program.as_mut()) {
         let Some(executable) = &mut Arc::make_mut(&mut program.spec).executable else { continue };
         let Executable { application, container, .. } = Arc::make_mut(executable);
         application.project = project.clone().filter(|_| container.is_none()).map(PathBuf::into_os_string);
-        application.timeout = program.options.timeout.unwrap_or(TIMEOUT);
+        application.timeout = program.options.timeout.unwrap_or(if application.test_template.is_some() {
+            SCRIPT_TIMEOUT
+        } else {
+            TIMEOUT
+        });
         application.acknowledges = is_listed || is_named;
+        application.is_beside_test_template = has_test_template;
+        application.has_own_loopback = program.options.own_loopback.unwrap_or(container.is_some());
+        if let Some(service) = &mut application.outside {
+            service.lists_received = must_get_ids(service);
+        }
+    }
+}
+
+/// Neither the scripts of several nodes nor the records of several services would be coordinated.
+fn check_single_nodes(top: &Section<'_>, scenario: &Scenario) {
+    let mut templates = 0;
+    for group in &scenario.groups {
+        let Some(Executable { application, .. }) = group.executable() else { continue };
+        templates += if application.test_template.is_some() { group.count } else { 0 };
+        let (key, message, help) = match &application.outside {
+            Some(_) if group.count > 1 => ("outside", "an outside service has one node", "remove it from `nodes`"),
+            None if application.test_template.is_some() && templates > 1 => {
+                ("test_template", "only one node can have a test template", "its drivers run in parallel on that node")
+            }
+            _ => continue,
+        };
+        let value = top.get("program").and_then(|it| it.get_ref().get(group.role.name)?.get_ref().get(key));
+        reject(top, message.to_owned(), value.map(Placed::span).unwrap_or_default(), help);
     }
 }
 
@@ -178,6 +213,8 @@ pub(super) fn write(application: &Application) -> String {
         Main::Path | Main::Idle => String::new(),
     };
     text.extend(application.step.iter().map(|command| format!("step = {}\n", quoted(command))));
+    text.extend(application.test_template.iter().map(|it| format!("test_template = {}\n", quoted(&it.folder))));
+    text.extend(application.outside.iter().map(super::outside::write));
     if let Some(FinalCheck { command, lists_received }) = &application.finally {
         text += &format!("finally{} = {}\n", if *lists_received { ".received" } else { "" }, quoted(command));
     }

@@ -22,7 +22,7 @@ use xxhash_rust::xxh3::xxh3_64_with_seed;
 /// The role in a registry of which each role with a `path` is a copy.
 pub const ROLE: &str = "executable";
 /// Each of these keys makes a role run executables.
-const RUNS: [&str; 5] = ["path", "command", "step", "finally", "image"];
+const RUNS: [&str; 7] = ["path", "command", "step", "finally", "image", "test_template", "outside"];
 /// A node's name must fit into a label of the DNS.
 const ROLE_BYTES_MAX: usize = 58;
 const DRAWS_MAX: usize = 64;

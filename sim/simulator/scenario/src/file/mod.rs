@@ -19,6 +19,7 @@ mod like;
 mod load;
 pub(crate) mod model;
 mod origin;
+mod outside;
 mod parse;
 pub mod parse_fault;
 pub mod procedure;
@@ -30,6 +31,7 @@ pub(crate) mod sizes;
 pub mod slot;
 mod start;
 mod steps;
+mod test_template;
 #[cfg(test)]
 mod tests;
 pub(crate) mod value;

@@ -37,7 +37,7 @@ pub fn parse(path: &str, source: &str, registry: &Registry) -> Result<(Scenario,
     }
     let registry = super::executable::with_roles(registry, table.get_ref());
     let top = Section::top(table.get_ref(), keys::TOP, &sink, &registry);
-    let scenario = read(path, source, &top);
+    let scenario = read(path, source, table.get_ref(), &top);
     let nodes = top.key_place("nodes").unwrap_or(0..0);
     let errors = sink.into_sorted();
     if errors.is_empty() { Ok((scenario, nodes)) } else { Err(wrong(errors)) }
@@ -50,7 +50,7 @@ fn syntax_error(error: &toml::de::Error) -> Diagnostic {
 }
 
 /// Reads everything. Errors go to the sink, and defaults replace invalid values.
-fn read(path: &str, source: &str, top: &Section<'_>) -> Scenario {
+fn read(path: &str, source: &str, file: &DeTable<'_>, top: &Section<'_>) -> Scenario {
     let mut groups = read_nodes(top);
     application::add_groups(top, RoleKind::System, &mut groups);
     if groups.is_empty() {
@@ -59,7 +59,9 @@ fn read(path: &str, source: &str, top: &Section<'_>) -> Scenario {
     read_knobs(top, &mut groups);
     read_workloads(top, &mut groups);
     application::add_groups(top, RoleKind::Workload, &mut groups);
-    application::spare_groups(top, &mut groups);
+    for group in &mut groups {
+        group.is_spared = super::servers::is_spared(file, group.role.name);
+    }
     let is_application = application::is_one(top);
     let mut scenario = Scenario {
         path: path.replace('\\', "/"),

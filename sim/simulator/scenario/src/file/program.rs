@@ -106,6 +106,7 @@ impl<'a> Reader<'_, 'a> {
             let digest = container.image.digest.as_deref().unwrap_or_default();
             self.scenario.hash = xxh3_64_with_seed(digest.as_bytes(), self.scenario.hash);
         }
+        super::test_template::read(section, &mut executable, &self.bases());
         Some(executable)
     }
 

@@ -140,6 +140,7 @@ fn programs(registry: &Registry) -> Value {
     let received = json!({ "type": "object", "properties": { "received": text }, "required": ["received"], "additionalProperties": false });
     properties["finally"]["type"] = json!(["string", "object"]);
     properties["finally"]["anyOf"] = json!([text, received]);
+    properties["outside"]["type"] = json!(["boolean", "string", "array"]);
     properties["env"]["additionalProperties"] = text;
     json!({ "type": "object", "additionalProperties": program })
 }

@@ -4,11 +4,11 @@ use super::reader::Placed;
 use toml::de::DeTable;
 
 /// Each of these keys makes a role a server, unless `[[workload]]` names it or it runs `once`.
-const SERVES: [&str; 2] = ["command", "image"];
+const SERVES: [&str; 3] = ["command", "image", "outside"];
 
 /// Whether the role of this `[program.ROLE]` is a server.
 pub(super) fn is_server(file: &DeTable<'_>, role: &str) -> bool {
-    let takes_steps = has(file, role, "step");
+    let takes_steps = has(file, role, "step") || has(file, role, "test_template");
     if file.get("nodes").is_some_and(|nodes| nodes.get_ref().get(role).is_some()) {
         return true;
     }
@@ -16,9 +16,23 @@ pub(super) fn is_server(file: &DeTable<'_>, role: &str) -> bool {
     serves(file, role) || takes_steps && !is_workload(file, role) && (has(file, role, "path") || !has_server(file))
 }
 
+/// Whether faults leave a role alone, although it may be a server.
+pub(super) fn is_spared(file: &DeTable<'_>, role: &str) -> bool {
+    let stated = value(file, role, "faults").and_then(|it| it.get_ref().as_bool());
+    // A template usually comes in a container of its own, whose scripts keep their records without a sync.
+    let is_counted = file.get("nodes").is_some_and(|nodes| nodes.get_ref().get(role).is_some());
+    let is_tester = has(file, role, "test_template") && has(file, role, "image") && !is_counted;
+    let has_other_server = file.get("nodes").is_some() || roles(file).any(|it| it != role && serves(file, it));
+    stated.map_or(has(file, role, "outside") || is_tester && has_other_server, |gets_faults| !gets_faults)
+}
+
+fn roles<'a>(file: &'a DeTable<'_>) -> impl Iterator<Item = &'a str> {
+    let programs = file.get("program").and_then(|it| it.get_ref().as_table());
+    programs.into_iter().flatten().map(|(role, _)| &**role.get_ref())
+}
+
 fn has_server(file: &DeTable<'_>) -> bool {
-    let mut roles = file.get("program").and_then(|it| it.get_ref().as_table()).into_iter().flatten();
-    file.get("nodes").is_some() || roles.any(|(role, _)| serves(file, role.get_ref()))
+    file.get("nodes").is_some() || roles(file).any(|role| serves(file, role))
 }
 
 fn serves(file: &DeTable<'_>, role: &str) -> bool {

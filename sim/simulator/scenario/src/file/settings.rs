@@ -355,7 +355,18 @@ repeated! {
     finally: Form::Text,
         "A shell command that must pass after healing; or `{ received = COMMAND }`, which prints the ids of the steps \
          that took effect.";
-    timeout as Duration: Form::Time, "An attempt at `step`, `finally` or `health` is killed after this time; 10s if left out.";
+    test_template: Form::Text,
+        "A folder of scripts for Antithesis, in place of `step` and `finally`: a path from the scenario's folder, or an \
+         absolute one in the role's image.";
+    outside: Form::Switch,
+        "Makes the role a built-in HTTP service that must get each step's id once. In place of true, name the requests \
+         that take effect, such as `POST /charges`.";
+    timeout as Duration: Form::Time,
+        "An attempt at `step`, `finally` or `health` is killed after this time; 10s if left out, and 5m for \
+         a script of a `test_template`.";
+    own_loopback as bool: Form::Switch,
+        "Keeps `localhost` from leading to other roles, and from leading them here. True if left out for a role with an \
+         `image`.";
     faults as bool: Form::Switch,
         "If false, no fault or action hits this role, as with a managed database. Others can still be cut off from it.";
     other_path: Form::Text, "The executable that a node runs during the fault `version_skew`.";

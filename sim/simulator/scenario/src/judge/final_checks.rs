@@ -52,6 +52,8 @@ struct Checker {
     node: String,
     role: &'static str,
     lists_received: bool,
+    /// An outside service lists every number that looks like an id.
+    is_outside: bool,
     latest: Option<Observed>,
     has_passed: bool,
     /// Its last failure before it first passed after the faults.
@@ -78,16 +80,19 @@ impl FinalChecks {
                 let nodes = scenario.nodes_where(|it, _| it.role.name == group.role.name);
                 checks.idle.extend(nodes.into_iter().flat_map(|node| plan.on_node(node)));
             }
-            let Some(check) = &application.finally else { continue };
+            if !application.has_final_check() {
+                continue;
+            }
             checks.timeout = checks.timeout.max(application.timeout);
-            checks.listings.extend(check.lists_received.then(|| (group.role.name, Listing::default())));
+            checks.listings.extend(application.lists_received().then(|| (group.role.name, Listing::default())));
             for process in (0..plan.processes.len() as u32).map(ProcessId) {
                 let node = node_of(plan, process);
                 if node.role == group.role.name {
                     let checker = Checker {
                         node: node.name.clone(),
                         role: node.role,
-                        lists_received: check.lists_received,
+                        lists_received: application.lists_received(),
+                        is_outside: application.outside.is_some(),
                         latest: None,
                         has_passed: false,
                         early_failure: None,
@@ -126,7 +131,15 @@ impl FinalChecks {
 
     pub fn see(&mut self, seen: &Observed) {
         match (&*seen.mark.kind, seen.mark.get("message"), self.checkers.get_mut(&seen.process)) {
-            (CHECKED, _, Some(checker)) if self.awaited.remove(&seen.process) => checker.latest = Some(seen.clone()),
+            (CHECKED, _, Some(checker)) if self.awaited.remove(&seen.process) => {
+                let mut seen = seen.clone();
+                if let Some(Value::List(lines)) = seen.mark.get("lines").filter(|_| checker.is_outside) {
+                    let ids =
+                        lines.iter().filter(|it| matches!(it, Value::Text(text) if self.sent.contains_key(&**text)));
+                    seen.mark = Mark::new(CHECKED).with("lines", Value::List(ids.cloned().collect()));
+                }
+                checker.latest = Some(seen);
+            }
             ("workload.done", ..) if !self.idle.contains(&seen.process) => self.has_clients = true,
             ("delivery.acked", Some(message), _) => _ = self.acknowledged.entry(message.clone()).or_insert(seen.at),
             ("delivery.sent", Some(message @ Value::Number(number)), _) => {
@@ -281,6 +294,16 @@ impl FinalChecks {
         self.is_decided && self.has_lists()
     }
 
+    /// Says where a lost id is missing.
+    pub fn absence(&self) -> &'static str {
+        let mut lists = self.checkers.values().filter(|checker| checker.lists_received);
+        if lists.all(|checker| checker.is_outside) {
+            "no request with it took effect at the outside service"
+        } else {
+            "`finally.received` did not print it"
+        }
+    }
+
     /// How many ids were acknowledged, and how many of them took effect before the faults ended.
     pub fn jobs_under_faults(&self) -> Option<(usize, usize)> {
         self.listed_under_faults.map(|listed| (self.acknowledged.len(), listed))
@@ -313,6 +336,11 @@ impl FinalChecks {
                 Some(format!(
                     "`finally.received` must print only the ids of steps, one on each line, but prints {line}; \
                      also look for old data in the project"
+                ))
+            } else if self.listings[role].is_empty() && self.checkers_of(role).any(|checker| checker.is_outside) {
+                Some(format!(
+                    "no request with the id of a step has taken effect at {role}: call it at http://{role} with the id in \
+                     plain text, or name the requests that take effect, as in outside = \"GET /charge\""
                 ))
             } else if self.listings[role].is_empty() {
                 Some("`finally.received` prints nothing, so no step has taken effect".to_owned())

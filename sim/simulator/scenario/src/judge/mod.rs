@@ -5,6 +5,7 @@
 pub(crate) mod activity;
 pub(crate) mod causes;
 mod choice;
+mod custody;
 pub(crate) mod final_checks;
 mod listing;
 mod risk;
@@ -17,6 +18,7 @@ use crate::file::Scenario;
 use crate::judge::activity::{Activity, Sign};
 use crate::judge::causes::Causes;
 use crate::judge::choice::{Asked, Choice, DELIVERY};
+use crate::judge::custody::Custody;
 use crate::judge::final_checks::FinalChecks;
 use crate::judge::setup_warnings::SetupWarnings;
 use crate::judge::tested::{Exposure, Finding, Goals, OtherBuilds, Risk, Tested, unread};
@@ -31,7 +33,7 @@ use crate::registry::Registry;
 use contract::history::INVOKE;
 use contract::mark::Name;
 use contract::plan::{Plan, ProcessPlan, RoleKind};
-use contract::{Duration, Observed, ProcessId, Time};
+use contract::{Duration, Observed, ProcessId, Time, Value};
 use kernel::World;
 use oracles::alarms::Alarms;
 use oracles::convergence::BEGAN;
@@ -63,6 +65,7 @@ pub struct Judge {
     /// It stands outside the panel, because it also hears of faults and may warn.
     alarms: Alarms,
     causes: Causes,
+    custody: Custody,
     exposure: Exposure,
     work: Work,
     goals: Goals,
@@ -143,6 +146,7 @@ impl Judge {
             panel: Panel::new(&kinds),
             alarms: Alarms::default(),
             causes: Causes::new(scenario),
+            custody: Custody::new(scenario, plan),
             exposure: Exposure::new(scenario),
             work: Work::default(),
             goals: Goals::default(),
@@ -205,6 +209,7 @@ impl Judge {
         if let Some(setup) = &mut self.setup {
             setup.see(seen);
             self.final_checks.see(seen);
+            self.custody.see(seen);
         }
         self.exposure.see(seen, &self.panel);
         let kind = &self.kinds[kind];
@@ -227,6 +232,15 @@ impl Judge {
             self.violation = check_spelling(&self.panel, seen).err();
         }
         self.violation.is_none()
+    }
+
+    /// If the violation is the loss of a step, adds the role that has lost it to the signature.
+    pub(crate) fn locate_loss(&mut self) {
+        let Some(violation) = self.violation.as_mut().filter(|it| it.loss) else { return };
+        let Some((_, Value::Text(id))) = violation.subject.as_deref() else { return };
+        if let Some(role) = id.parse().ok().and_then(|id| self.custody.loser(id, &self.logs)) {
+            violation.shape += &format!(" in {role}");
+        }
     }
 
     /// Counts a fact, and returns the place of its kind.

@@ -18,6 +18,9 @@ pub struct Contacts {
     peers: BTreeSet<ProcessId>,
     /// Whether another node has sent it data.
     has_received: bool,
+    /// Whether its `localhost` may lead to other nodes, and the ports for which it has.
+    shares_loopback: bool,
+    borrowed: BTreeSet<u16>,
 }
 
 impl Contacts {
@@ -39,6 +42,16 @@ impl Contacts {
     /// Records that another node has sent it data.
     pub fn note_data(&mut self) {
         self.has_received = true;
+    }
+
+    /// Records that the node does not keep its loopback to itself.
+    pub fn note_shared_loopback(&mut self) {
+        self.shares_loopback = true;
+    }
+
+    /// Records that this port of `localhost` has led to another node.
+    pub fn note_borrowed_port(&mut self, port: u16) {
+        self.borrowed.insert(port);
     }
 
     /// Whether other nodes could have connected to it.
@@ -97,6 +110,7 @@ impl NodeLogs {
             let on_port = |process| listened(process).filter(move |address| address.port() == port);
             let cause = match on_port(to).next() {
                 _ if on_port(to).any(|address| from == to || !is_loopback(address)) => return None,
+                _ if self.is_lent(from, to, port) => return None,
                 Some(address) => Cause::Loopback(*address),
                 // A node may well probe for a local service that nobody offers.
                 None if from == to => {
@@ -108,6 +122,14 @@ impl NodeLogs {
             Some(Miss { from, to, port, cause })
         };
         calls.filter_map(miss).collect()
+    }
+
+    /// Whether `localhost` has led a node to this port of another, or would do so now.
+    fn is_lent(&self, from: ProcessId, to: ProcessId, port: u16) -> bool {
+        let Some((_, own)) = self.contacts().find(|(process, _)| *process == from) else { return false };
+        let servers = self.contacts().filter(|(_, it)| it.listened.iter().any(|address| address.port() == port));
+        let has_one_lender = matches!(Vec::from_iter(servers)[..], [(_, server)] if server.shares_loopback);
+        own.borrowed.contains(&port) || from == to && own.shares_loopback && has_one_lender
     }
 
     /// A sentence for each port that was tried in vain, with its remedy.

@@ -3,6 +3,7 @@
 //! Programs report them to the run on their thread, past the world. So they change no event and no fingerprint.
 
 use super::contacts::Contacts;
+use super::handovers::Handovers;
 use contract::plan::{NodePlan, Plan};
 use contract::{ProcessId, Time};
 use std::cell::RefCell;
@@ -37,6 +38,8 @@ pub struct NodeLog {
     pub(crate) failure: Option<Failure>,
     /// What an executable has done on the network.
     pub contacts: Contacts,
+    /// The ids of steps that it has sent to other nodes.
+    pub handovers: Handovers,
     /// The system calls of an executable, in earlier incarnations and in the current one.
     system_calls: (u64, u64),
     has_unproved_loop: bool,
@@ -120,6 +123,10 @@ impl NodeLogs {
         self.0.iter().map(|(process, log)| (*process, &log.contacts))
     }
 
+    pub fn handovers(&self) -> impl Iterator<Item = (ProcessId, &Handovers)> {
+        self.0.iter().map(|(process, log)| (*process, &log.handovers))
+    }
+
     /// The system calls of all executables: a measure of what the run has cost that is the same on every machine.
     pub fn system_calls(&self) -> u64 {
         self.0.values().map(|log| log.system_calls.0 + log.system_calls.1).sum()
@@ -188,6 +195,7 @@ impl NodeLog {
     pub fn begin_incarnation(&mut self) {
         self.end_line();
         self.clean_exit = None;
+        self.handovers.incarnations += 1;
         self.system_calls = (self.system_calls.0 + self.system_calls.1, 0);
         if let Some(all) = &mut self.transcript {
             all.push(Vec::new());
@@ -251,7 +259,8 @@ impl NodeLog {
         self.clean_exit = Some(sentence);
     }
 
-    fn warn(&mut self, sentence: String) {
+    /// Records something that deserves a look however the run ends.
+    pub fn warn(&mut self, sentence: String) {
         if self.warnings.len() < WARNINGS_MAX {
             self.warnings.insert(sentence);
         }

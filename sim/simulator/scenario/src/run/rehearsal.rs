@@ -9,7 +9,7 @@ use crate::run::{Finished, Keep};
 use crate::units::show_roughly;
 use contract::history::{COMPLETE, INVOKE};
 use contract::plan::PlanError;
-use contract::{Duration, ProcessId, Time};
+use contract::{ProcessId, Time};
 
 /// The result of a run without faults. The lines say what went wrong.
 pub enum Rehearsal {
@@ -36,7 +36,7 @@ impl Scenario {
         if run.verdict.exit == Exit::Infrastructure {
             return Ok(Rehearsal::Impossible(run.verdict.facts));
         }
-        let causes = causes(&run, &end, self.limits.liveness);
+        let causes = causes(&run, &end, self);
         if causes.is_empty() {
             return Ok(if run.verdict.failed() {
                 Rehearsal::Failed(run.verdict.facts.clone())
@@ -51,7 +51,8 @@ impl Scenario {
 }
 
 /// Names what has not started, or has never worked.
-fn causes(Finished { verdict, world, judge }: &Finished, end: &End, liveness: Duration) -> Vec<String> {
+fn causes(Finished { verdict, world, judge }: &Finished, end: &End, scenario: &Scenario) -> Vec<String> {
+    let (liveness, has_test_template) = (scenario.limits.liveness, scenario.has_test_template());
     let name = |process: ProcessId| &node_of(world.plan(), process).name;
     let count = |kind: &str| verdict.coverage.get(kind).copied().unwrap_or(0);
     let missing = judge.logs.missing_files().map(|(process, file)| {
@@ -87,6 +88,9 @@ fn causes(Finished { verdict, world, judge }: &Finished, end: &End, liveness: Du
                 .to_owned()
         }
         (End::Violated, Some(complaint)) => complaint,
+        (End::Violated, _) if count(INVOKE) > 0 && count(COMPLETE) == 0 && has_test_template => {
+            "the first script of the test template fails".to_owned()
+        }
         _ => return causes,
     };
     [hint].into_iter().chain(judge.violation().map(|violation| violation.facts.clone())).collect()

@@ -108,7 +108,7 @@ impl Verdict {
         self.facts.extend(judge.misnamed().map(|slip| format!("the client may be the cause, because {slip}")));
         if let Some(time) = judge.watched_for.map(show_roughly) {
             self.facts.push(match violation.loss && judge.final_checks.has_listed() {
-                true => format!("`finally.received` did not print it, even {time} after the faults and the last step"),
+                true => format!("{}, even {time} after the faults and the last step", judge.final_checks.absence()),
                 false => format!("that was seen {time} after the faults and the last step"),
             });
         }

@@ -4,7 +4,7 @@ use super::{Conversation, Meaning, frames, shown, take_line};
 use httparse::{EMPTY_HEADER, Header, Request, Response, Status, parse_chunk_size};
 
 /// As in hyper.
-const HEADERS_MAX: usize = 100;
+pub(super) const HEADERS_MAX: usize = 100;
 
 pub(super) fn decode(requests: &[u8], replies: &[u8], is_telling: &dyn Fn(&str) -> bool) -> Option<Conversation> {
     let mut methods = Vec::new();
@@ -91,7 +91,7 @@ fn take_message(
     Some(format!("{text} {}", shown(&bytes)).trim_end().to_owned())
 }
 
-fn take_chunks(rest: &mut &[u8]) -> Option<Vec<u8>> {
+pub(super) fn take_chunks(rest: &mut &[u8]) -> Option<Vec<u8>> {
     let mut body = Vec::new();
     while let (line, size @ 1..) = complete(parse_chunk_size(rest))? {
         body.extend(rest.split_off(..line.checked_add(size.try_into().ok()?)?)?.get(line..)?);

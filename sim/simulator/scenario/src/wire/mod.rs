@@ -6,6 +6,7 @@
 mod http;
 mod postgres;
 mod resp;
+pub mod service;
 
 /// A request or a reply.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -90,6 +91,7 @@ fn shown(bytes: &[u8]) -> String {
 
 /// The frames of any bytes lie in order within their stream.
 pub fn fuzz_wire(bytes: &[u8]) {
+    service::fuzz(bytes);
     for opening in [&b""[..], b"GET / HTTP/1.1\r\n\r\n", b"*1\r\n$1\r\nX\r\n", b"\0\0\0\x08\0\x03\0\0"] {
         let requests = [opening, bytes].concat();
         let Some(conversation) = decode(&requests, bytes, &|_| true) else { continue };

@@ -34,7 +34,8 @@ impl WatchedEffect<'_> {
     /// Whether the effect is one of the host's own facts, or only tests whether a file exists.
     pub fn is_routine(self) -> bool {
         if let Deed::Mark { kind, .. } = &self.effect.deed {
-            return matches!(&**kind, "system.boot" | "system.exit" | "system.preempted" | scenario::host_files::MARK);
+            return matches!(&**kind, "system.boot" | "system.exit" | "system.preempted")
+                || [scenario::host_files::MARK, contract::program::WORKING].contains(&&**kind);
         }
         let call = self.call.filter(|call| call.operation.new_name().is_none());
         call.is_some_and(|call| matches!(call.outcome, Err(DiskError::NotFound | DiskError::Exists)))

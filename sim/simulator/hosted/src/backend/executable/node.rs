@@ -83,7 +83,8 @@ impl Backend for Node {
             if let Some(command) = job {
                 self.start(command);
             }
-            self.run_ready_threads();
+            // Scripts that are due together must all be loaded first, or each would end before the next begins.
+            if self.os.is_job_due() { self.clean_up() } else { self.run_ready_threads() }
         }
     }
 

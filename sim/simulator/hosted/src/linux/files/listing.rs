@@ -15,7 +15,7 @@ use xxhash_rust::xxh3::xxh3_64_with_seed;
 const HEADER_BYTES: usize = std::mem::offset_of!(libc::dirent64, d_name);
 
 pub struct Entry {
-    name: String,
+    pub(super) name: String,
     inode: u64,
     /// `d_type`.
     kind: u8,
@@ -46,7 +46,7 @@ impl Os {
         Ok(bytes.len())
     }
 
-    fn list_directory(&mut self, Location { path, is_removed }: Location) -> Result<Vec<Entry>, Stop> {
+    pub(super) fn list_directory(&mut self, Location { path, is_removed }: Location) -> Result<Vec<Entry>, Stop> {
         if is_removed {
             return Ok(Vec::new());
         }

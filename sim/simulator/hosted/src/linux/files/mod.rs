@@ -28,6 +28,7 @@ mod processes;
 mod project;
 mod provided;
 pub mod robust;
+mod scripts;
 mod special;
 mod system;
 mod watches;

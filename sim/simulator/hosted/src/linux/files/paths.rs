@@ -253,7 +253,7 @@ pub fn device(path: &str) -> Option<Object> {
     match path {
         "dev/null" | "dev/stdin" => Some(Object::Null),
         "dev/facts" => Some(Object::Facts(Dialect::Facts, Vec::new())),
-        "dev/antithesis" => Some(Object::Facts(Dialect::Antithesis, Vec::new())),
+        "dev/antithesis" | "dev/shm/sdk.jsonl" => Some(Object::Facts(Dialect::Antithesis, Vec::new())),
         "dev/healed" => Some(Object::Healed),
         "dev/steps" => Some(Object::Steps(Vec::new())),
         "dev/zero" => Some(Object::Zero),

@@ -54,7 +54,9 @@ impl Os {
             SocketCall::Connect { address } => return self.connect(call, target, address),
             SocketCall::Shutdown { how } => return self.shutdown(target, how),
             SocketCall::Bind { address } => {
-                self.net.bind_explicitly(id, self.address(id, address)?, &mut self.outside)?;
+                let address = self.address(id, address)?;
+                self.net.bind_explicitly(id, address, &mut self.outside)?;
+                self.lend_port(id, address);
             }
             SocketCall::Listen { backlog } => {
                 self.net.listen(id, backlog, &mut self.outside.random)?;
@@ -213,7 +215,12 @@ impl Os {
         let remote = self.address(id, address);
         let is_new = matches!(self.net[id].kind, Kind::Unconnected);
         match self.net[id].kind {
-            Kind::Unconnected => self.net.connect(id, remote?, &mut self.outside)?,
+            Kind::Unconnected => {
+                let remote = remote?;
+                if !self.borrow_port(id, remote)? {
+                    self.net.connect(id, remote, &mut self.outside)?;
+                }
+            }
             Kind::Connection(_) => {}
             Kind::Udp(_) => {
                 let dissolves = address.truncated(2).to_vec()? == (libc::AF_UNSPEC as u16).to_ne_bytes();

@@ -5,7 +5,8 @@
 //! `connection`, with a `sender` and a `receiver`.
 //! `orphans` carries connections on after the program has ended, and `dns` is the node's name server.
 //! `unix` has the names of Unix sockets, `groups` multicast and broadcast, and `control` the control messages.
-//! `rights` passes descriptors, and `netlink` lists the `interfaces`.
+//! `rights` passes descriptors, and `netlink` lists the `interfaces`. `localhost` may lead to another node, and `service`
+//! answers in place of a program.
 
 mod calls;
 mod connection;
@@ -15,6 +16,7 @@ pub mod fuzz;
 mod groups;
 pub mod interfaces;
 mod linger;
+mod localhost;
 mod netlink;
 mod options;
 mod orphans;
@@ -25,6 +27,7 @@ mod receiver;
 mod rights;
 mod rtnetlink;
 mod sender;
+mod service;
 mod tcp;
 mod time_wait;
 mod transfer;
@@ -108,11 +111,16 @@ pub struct Net {
     /// The descriptions that were on their way to sockets that have been closed, until they are released.
     pub(super) undelivered: Vec<Handle>,
     pub(super) netlinks: BTreeMap<Handle, netlink::Netlink>,
+    /// `None` unless the node is an outside service.
+    served: Option<Box<service::Served>>,
+    /// When a program first tried each port of `localhost` that another node has.
+    first_tries: BTreeMap<u16, Time>,
 }
 
 impl Net {
     pub fn new(setup: &Setup, outside: &mut Outside) -> Net {
-        Net { zone: Zone::of(setup), ..Net::of(setup.me, setup.processes.len() as u32, outside) }
+        let served = setup.application().and_then(|it| it.outside.as_ref()).map(service::Served::new);
+        Net { served, zone: Zone::of(setup), ..Net::of(setup.me, setup.processes.len() as u32, outside) }
     }
 
     fn of(me: ProcessId, processes: u32, outside: &mut Outside) -> Net {
@@ -132,6 +140,8 @@ impl Net {
             time_wait: time_wait::TimeWait::default(),
             undelivered: vec![],
             netlinks: BTreeMap::new(),
+            served: None,
+            first_tries: BTreeMap::new(),
         }
     }
 
@@ -289,6 +299,7 @@ impl Os {
     #[inline]
     pub(super) fn receive(&mut self, from: ProcessId, packet: Packet) {
         self.net.receive(from, packet, &mut self.outside, &mut self.changed);
+        self.print_requests();
     }
 
     pub(super) fn expire_sockets(&mut self) {

@@ -11,7 +11,7 @@ use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr};
 use std::ops::Range;
 
 /// `ip_local_port_range`.
-const EPHEMERAL: Range<u16> = 32_768..61_000;
+pub(super) const EPHEMERAL: Range<u16> = 32_768..61_000;
 
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Transport {

@@ -65,7 +65,7 @@ impl Net {
         Ok(())
     }
 
-    fn open(&mut self, id: SocketId, path: Path, peer_name: u64, outside: &mut Outside) {
+    pub(super) fn open(&mut self, id: SocketId, path: Path, peer_name: u64, outside: &mut Outside) {
         // The low bits of a name find the socket, and the top bit keeps it from being `NAMELESS`.
         let name = outside.random.bits() & !(SOCKETS_MAX as u64 - 1) | id.0 as u64 | 1 << 63;
         let tuning = self.tuning(id, path.peer);
@@ -122,6 +122,7 @@ impl Net {
             (body, _) => return reject(from, Packet { ports: packet.ports, body }, outside),
         }
         self.serve_names(id, outside);
+        self.serve_requests(id, outside);
         self.settle(id);
     }
 
@@ -131,7 +132,7 @@ impl Net {
         let local: SocketAddr = (hosts.to, packet.ports.to).into();
         let remote = (hosts.from, packet.ports.from).into();
         let (family, options) = match self.addressee(Transport::Tcp, local, remote) {
-            _ if local == NAME_SERVER => (libc::AF_INET, Options::default()),
+            _ if local == NAME_SERVER || self.served.is_some() => (libc::AF_INET, Options::default()),
             Some(listener) if self.listener(listener).is_full() => return,
             Some(listener) => (self[listener].family, self[listener].options.clone()),
             None => return reject(from, packet, outside),
@@ -146,7 +147,7 @@ impl Net {
     /// Takes the segment that ends a handshake, and returns the listener.
     fn complete(&mut self, id: SocketId, segment: Segment, outside: &mut Outside) -> Option<Handle> {
         let Path { local, remote, .. } = self.connection(id).path;
-        if local == NAME_SERVER {
+        if local == NAME_SERVER || self.served.is_some() {
             self.establish(id, segment, outside);
             return None;
         }

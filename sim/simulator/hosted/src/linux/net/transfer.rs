@@ -366,6 +366,9 @@ impl Os {
         let bytes = from.gather(skip, count)?;
         let path = self.net.connection(id).path;
         self.note_sent((path.local, path.remote), &bytes);
+        if path.peer != self.setup.me {
+            self.note_handover(path.peer, self.net[id].bound.is_some(), &bytes);
+        }
         self.net.change(id, &mut self.outside, |connection, outside| {
             connection.sender.push(bytes);
             connection.transmit(outside);

@@ -149,7 +149,6 @@ fn naming_an_oracle_removes_neither_the_list_nor_the_return_of_the_servers() {
 #[test]
 fn the_run_without_faults_says_what_it_saw() {
     for (from, to, expected) in [
-        ("queue shop", "queue localhost", "client-0 tries port 7000 of its own machine, but shop-0 listens there"),
         ("' ./queue'", "'sleep 999'", "client-0 tries shop-0:7000, but shop-0 has never listened"),
         ("'cat done'", "'cat done; : >done'", "must not consume its list"),
     ] {

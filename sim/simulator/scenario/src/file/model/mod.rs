@@ -224,19 +224,23 @@ impl Scenario {
         self.applications().any(Application::takes_steps)
     }
 
+    pub(crate) fn has_test_template(&self) -> bool {
+        self.applications().any(|it| it.test_template.is_some())
+    }
+
     /// Whether any role has `step` or `finally`, so that the simulator drives the work or checks its results.
     pub(crate) fn is_application(&self) -> bool {
         self.has_step_command() || self.applications().any(|it| it.finally.is_some())
     }
 
-    /// Whether any role has `finally.received`.
+    /// Whether any role has `finally.received`, or is an outside service that must get the steps.
     pub(crate) fn lists_received(&self) -> bool {
-        self.applications().any(|it| it.finally.as_ref().is_some_and(|check| check.lists_received))
+        self.applications().any(Application::lists_received)
     }
 
     /// Whether any role has `command`, `step` or `finally`.
     pub fn has_shell_commands(&self) -> bool {
-        self.applications().any(|it| it.commands().next().is_some())
+        self.applications().any(|it| it.commands().next().is_some() || it.takes_steps())
     }
 
     fn executables(&self) -> impl Iterator<Item = &Executable> {
@@ -255,7 +259,15 @@ impl Scenario {
         let finally = self.applications().any(|it| it.finally.is_some()).then_some("finally");
         let holds_faults = self.options.budget.after_first_success == Some(true);
         let step = self.groups.iter().any(|it| it.takes_steps() && it.is_executable_server()).then_some("step");
-        setup.or(finally).or(step).or(self.ordering_key()).or(holds_faults.then_some("budget.after_first_success"))
+        let outside = self.applications().any(|it| it.outside.is_some()).then_some("outside");
+        let template = self.has_test_template().then_some("test_template");
+        setup
+            .or(finally)
+            .or(template)
+            .or(outside)
+            .or(step)
+            .or(self.ordering_key())
+            .or(holds_faults.then_some("budget.after_first_success"))
     }
 
     /// `budget.after_bootstrap`, which `after_first_success` and `ends_bootstrap` imply.
