@@ -25,6 +25,7 @@ pub mod parse_fault;
 pub mod procedure;
 pub mod program;
 pub(crate) mod reader;
+pub mod secrets;
 mod servers;
 pub(crate) mod settings;
 pub(crate) mod sizes;

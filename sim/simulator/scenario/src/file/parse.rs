@@ -78,6 +78,7 @@ fn read(path: &str, source: &str, file: &DeTable<'_>, top: &Section<'_>) -> Scen
     };
     super::settings::read(top, &mut scenario);
     read_limits_and_faults(top, &mut scenario);
+    super::secrets::read(top, &mut scenario);
     super::program::read(top, &mut scenario);
     application::complete(top, &mut scenario);
     super::steps::read(top, &mut scenario);

@@ -255,6 +255,9 @@ impl<'a> Reader<'_, 'a> {
     }
 
     fn check_placeholders(&self, text: &str, place: Place) {
+        if let Some(Err(why)) = self.scenario.secrets.as_ref().map(|it| template::fill_secrets(text, &it.values)) {
+            self.reject(&why, place.clone(), r#"add a line NAME = "text" to that file"#);
+        }
         if let Err(why) = template::fill(text, &self.nodes[0], &self.nodes) {
             let help =
                 "write {{node.name}} or {{each ROLE}}{{peer.address}}:80{{end}}; {{braces}} stands for a plain {{";

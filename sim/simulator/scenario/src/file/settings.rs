@@ -93,6 +93,9 @@ settings! {
     project as String: Form::Text,
         "The folder that every executable sees as its working directory, /app. The path starts at this file's folder.";
     env: Form::Settings, "Environment variables for all programs, as name = text.";
+    secrets as String: Form::Text,
+        "A file with lines such as NAME = \"text\", for the placeholders `{{secret.NAME}}`. The path starts at this \
+         file's folder.";
     date as Date: Form::Text,
         "When a run begins, such as `2027-03-01` or `2027-03-01T12:00:00Z`, from 1970 to 2150; 2026-01-01 if left \
          out.";

@@ -62,6 +62,7 @@ impl Slot {
             let needs = (group.setup(), group.setup_needs());
             identity += &format!("{:?}", (needs, installation.path, installation.mounts, search_path, programs));
         }
+        identity += &format!("{:?}", cluster.secrets.as_ref().map(|it| &it.values));
         identity += &machine().ok()?;
         Some(Slot(home.join(format!("set-ups/{:032x}", xxh3_128(identity.as_bytes())))))
     }

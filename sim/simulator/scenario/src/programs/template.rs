@@ -75,6 +75,29 @@ pub fn fill_step(text: &str, numbers: Option<&BTreeMap<String, u64>>) -> Result<
     pieces(text).into_iter().map(fill).collect()
 }
 
+/// Fills in `{{secret.NAME}}`, and leaves the other placeholders for [`fill`]. The braces in a value stay text.
+pub fn fill_secrets(text: &str, values: &BTreeMap<String, String>) -> Result<String, String> {
+    let mut filled = String::new();
+    for Piece { text, tag } in pieces(text) {
+        match tag {
+            Tag::Secret(name) => {
+                let value = values.get(name).ok_or_else(|| format!("the file `secrets` has no `{name}`"))?;
+                filled += &value.replace("{{", "{{braces}}");
+            }
+            _ => filled += text,
+        }
+        check_size(&filled)?;
+    }
+    Ok(filled)
+}
+
+fn check_size(filled: &str) -> Result<(), String> {
+    if filled.len() > FILLED_MAX {
+        return Err(format!("a text has more than {} MiB once its placeholders are filled in", FILLED_MAX >> 20));
+    }
+    Ok(())
+}
+
 #[derive(Clone, Copy)]
 struct Piece<'t> {
     /// As it is written.
@@ -91,6 +114,8 @@ enum Tag<'t> {
     Peer(&'t str),
     /// `{{step.NAME}}`, which is text outside of shell commands.
     Step(&'t str),
+    /// `{{secret.NAME}}`, which is text in a scenario without `secrets`.
+    Secret(&'t str),
     /// `{{each ROLE}}` or `{{others ROLE}}`
     List {
         role: &'t str,
@@ -127,6 +152,7 @@ fn placeholder(text: &str) -> Option<Piece<'_>> {
         (_, "") => return None,
         ("node", field) => Tag::Node(field),
         ("step", name) => Tag::Step(name),
+        ("secret", name) => Tag::Secret(name),
         ("peer", field) => Tag::Peer(field),
         (word @ ("each" | "others"), role) => Tag::List { role: role.trim(), has_me: word == "each" },
         _ => return None,
@@ -143,16 +169,14 @@ fn split<'p, 't>(pieces: &'p [Piece<'t>], tag: Tag<'t>) -> Option<(&'p [Piece<'t
 fn append(filled: &mut String, pieces: &[Piece<'_>], me: &Node, peer: Option<&Node>) -> Result<(), String> {
     for Piece { text, tag } in pieces {
         match (tag, peer) {
-            (Tag::Text | Tag::Step(_) | Tag::Between | Tag::End, _) => filled.push_str(text),
+            (Tag::Text | Tag::Step(_) | Tag::Secret(_) | Tag::Between | Tag::End, _) => filled.push_str(text),
             (Tag::Braces, _) => filled.push_str("{{"),
             (Tag::Node(field), _) => filled.push_str(&me.field(field)?),
             (Tag::Peer(field), Some(peer)) => filled.push_str(&peer.field(field)?),
             (Tag::Peer(_), None) => return Err(format!("`{text}` is outside of a list")),
             (Tag::List { .. }, _) => return Err(format!("`{text}` is inside another list")),
         }
-        if filled.len() > FILLED_MAX {
-            return Err(format!("a text has more than {} MiB once its placeholders are filled in", FILLED_MAX >> 20));
-        }
+        check_size(filled)?;
     }
     Ok(())
 }

@@ -171,12 +171,14 @@ Exit 1 if a defect is missed in some range, or first caught by an oracle other t
     Defects(defects::DefectsArgs),
     /// Makes a scenario for an existing project, or a new Rust project.
     #[command(
-        after_help = "In a folder with a Procfile, or with --command, it writes only the scenario stormproof.toml.
+        after_help = "In a folder with a Procfile or a Compose file, or with --command, it writes the scenario stormproof.toml.
 A new Rust project depends on the git URL and revision from which this program was installed, if other machines \
 can fetch them. Otherwise it gets a copy of the framework.
 
 Examples:
   stormproof new --command 'web=node server.js' --step 'curl -fsS web:5000/orders -d id={{step.id}}'
+  stormproof new --with postgres,redis
+  stormproof new --compose compose.test.yaml
   stormproof new counter
   stormproof new shop --async
   stormproof new counter --git https://example.com/stormproof.git --rev v0.1.0"

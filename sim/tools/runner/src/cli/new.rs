@@ -81,7 +81,8 @@ pub fn new(session: &mut Session<'_, '_>, args: &NewArgs) -> Outcome {
     }
     let is_empty = args.path.read_dir().is_ok_and(|mut entries| entries.next().is_none());
     if args.path.exists() && !is_empty {
-        let help = "to test what is in it, add a Procfile, or pass --command NAME=COMMAND for each server";
+        let help =
+            "to test what is in it, add a Procfile or a Compose file, or pass --command NAME=COMMAND for each server";
         return Err(Error::usage(format!(
             "{} exists already: name a new or empty folder\nhelp: {help}",
             args.path.display()

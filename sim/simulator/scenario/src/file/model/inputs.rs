@@ -19,6 +19,7 @@ impl Scenario {
         let origin = self.shrunk_from().into_iter().flat_map(|it| std::iter::once(&it.path).chain(&it.like));
         let mut files = Vec::from_iter(origin.chain(&self.like).map(PathBuf::from));
         files.extend(self.groups.iter().flat_map(|group| &group.program).flat_map(|it| it.copied.values().cloned()));
+        files.extend(self.secrets.iter().map(|it| it.path.clone()));
         files.extend(self.executable_files());
         files.extend(self.executables().flat_map(|it| it.mounts.values().cloned()));
         files

@@ -82,6 +82,8 @@ pub struct Scenario {
     pub(crate) steps: Option<Vec<ListedStep>>,
     /// Whether a program names an executable, or copies a file of this machine.
     pub(crate) names_files: bool,
+    /// What the file `secrets` has.
+    pub(crate) secrets: Option<Arc<super::secrets::Secrets>>,
     /// The results of its set-up commands, which its clones share.
     pub(crate) prepared: prepared::Cache,
 }
@@ -99,7 +101,7 @@ impl Scenario {
         let programs: BTreeMap<_, _> = self
             .groups
             .iter()
-            .filter_map(|group| Some((group.role.name, Arc::clone(&group.program.as_ref()?.spec))))
+            .filter_map(|group| Some((group.role.name, self.with_secrets(&group.program.as_ref()?.spec))))
             .collect();
         let plan = Plan::with_programs(&populations, &defects, self.limits.requests, programs.clone())?;
         for process in &plan.processes {

@@ -1,0 +1,220 @@
+//! A scenario while it is put together, and its text.
+
+use super::secrets::{self, Secrets};
+use std::collections::BTreeMap;
+use toml::Value;
+
+const FAULTS: &str = r#"fault   = [
+    { kind = "process_crash" },
+    { kind = "process_crash", variant = "sigterm" },
+    { kind = "power_loss" },
+    { kind = "partition" },
+    { kind = "disk_full" },
+]
+"#;
+const EXAMPLE_CHECK: &str = "sqlite3 shop.db 'SELECT id FROM orders'";
+const HOUR: u64 = 3_600;
+
+#[derive(Default)]
+pub(super) struct Draft {
+    pub roles: Vec<Role>,
+    env: Vec<(String, String)>,
+    pub secrets: Secrets,
+    /// For each port that Compose publishes on this machine, the role and the port behind it.
+    pub published: BTreeMap<u16, (String, u16)>,
+    /// What the user should know.
+    pub notes: Vec<String>,
+    /// The commands that the user must run before the scenario can be loaded.
+    pub preparations: Vec<String>,
+}
+
+/// A table `[program.ROLE]`.
+pub(super) struct Role {
+    pub name: String,
+    pub count: u64,
+    /// The keys are TOML already.
+    entries: Vec<(String, Value)>,
+    /// The comment above a key.
+    comments: BTreeMap<&'static str, &'static str>,
+}
+
+impl Role {
+    pub fn new(name: &str) -> Role {
+        Role { name: name.to_owned(), count: 1, entries: Vec::new(), comments: BTreeMap::new() }
+    }
+
+    pub fn with(mut self, key: &str, value: impl Into<Value>) -> Role {
+        self.set(key, value);
+        self
+    }
+
+    /// Puts a comment above a key.
+    pub fn because(mut self, key: &'static str, comment: &'static str) -> Role {
+        self.comments.insert(key, comment);
+        self
+    }
+
+    pub fn set(&mut self, key: &str, value: impl Into<Value>) {
+        self.entries.retain(|(known, _)| known != key);
+        self.entries.push((key.to_owned(), value.into()));
+    }
+
+    /// Leaves an empty list out.
+    pub fn set_list(&mut self, key: &str, list: impl IntoIterator<Item = String>) {
+        let list = Vec::from_iter(list);
+        if !list.is_empty() {
+            self.set(key, list);
+        }
+    }
+
+    /// Sets an entry of a table such as `env`.
+    pub fn set_in(&mut self, table: &str, name: &str, value: &str) {
+        // Unlike a value, a key cannot have several lines.
+        let name = if is_name(name) { name.to_owned() } else { serde_json::Value::from(name).to_string() };
+        self.set(&format!("{table}.{name}"), value);
+    }
+
+    pub fn get(&self, key: &str) -> Option<&Value> {
+        self.entries.iter().find(|(known, _)| known == key).map(|(_, value)| value)
+    }
+
+    pub fn has(&self, key: &str) -> bool {
+        self.get(key).is_some()
+    }
+
+    pub fn is_server(&self) -> bool {
+        (self.has("command") || self.has("image")) && !self.has("once")
+    }
+
+    fn text(&self) -> String {
+        let mut text = format!("\n[program.{}]\n", self.name);
+        for (key, value) in &self.entries {
+            text.extend(self.comments.get(&**key).map(|comment| format!("# {comment}\n")));
+            text += &format!("{key} = {value}\n");
+        }
+        text
+    }
+}
+
+pub(super) fn is_name(name: &str) -> bool {
+    !name.is_empty() && name.chars().all(|c| c.is_ascii_alphanumeric() || matches!(c, '-' | '_'))
+}
+
+/// Text from another tool's file, whose braces are no placeholders.
+pub(super) fn literal(text: &str) -> String {
+    text.replace("{{", "{{braces}}")
+}
+
+impl Draft {
+    /// Adds a role, or replaces the one of its name.
+    pub fn add(&mut self, role: Role) {
+        self.roles.retain(|known| known.name != role.name);
+        self.roles.push(role);
+    }
+
+    pub fn set_env(&mut self, name: &str, value: &str) {
+        self.env.retain(|(known, _)| known != name);
+        self.env.push((name.to_owned(), value.to_owned()));
+    }
+
+    fn client(&self) -> String {
+        let mut name = "client".to_owned();
+        while self.roles.iter().any(|role| role.name == name) {
+            name.insert_str(0, "test-");
+        }
+        name
+    }
+
+    /// Adds the user's step and check.
+    pub fn add_test(&mut self, step: Option<&str>, received: Option<&(String, String)>) {
+        if let Some(step) = step {
+            let step = self.for_own_machine(step);
+            let step = self.secrets.hide_given("step", &step);
+            self.add(Role::new(&self.client()).with("step", step));
+        }
+        let Some((name, command)) = received else { return };
+        let index = self.roles.iter().position(|role| role.name == *name).unwrap_or_else(|| {
+            self.roles.push(Role::new(name));
+            self.roles.len() - 1
+        });
+        let command = if self.roles[index].has("image") { command.clone() } else { self.for_own_machine(command) };
+        let command = self.secrets.hide_given("received", &command);
+        self.roles[index].set("finally.received", command);
+    }
+
+    /// A command that works beside `docker compose up`, for a node of its own.
+    fn for_own_machine(&mut self, command: &str) -> String {
+        let mut command = command.to_owned();
+        for (port, (role, target)) in &self.published {
+            let is_apart = |c: char| !c.is_ascii_alphanumeric() && !"-._".contains(c);
+            for host in ["localhost", "127.0.0.1", "0.0.0.0"] {
+                let (old, new) = (format!("{host}:{port}"), format!("{role}:{target}"));
+                let is_whole = |at: &usize| {
+                    command[..*at].chars().next_back().is_none_or(is_apart)
+                        && !command[at + old.len()..].starts_with(|c: char| c.is_ascii_digit())
+                };
+                let places = Vec::from_iter(command.rmatch_indices(&old).map(|(at, _)| at).filter(is_whole));
+                self.notes
+                    .extend(places.first().map(|_| format!("{old} has become {new}, since nodes publish no ports")));
+                for at in places {
+                    command.replace_range(at..at + old.len(), &new);
+                }
+            }
+        }
+        command
+    }
+
+    /// `now` is in seconds since 1970.
+    pub fn text(&self, now: u64) -> String {
+        let mut text = format!("project = \".\"\nseeds   = \"0..100\"\ndate    = \"{}\"\n", date(now));
+        if !self.secrets.is_empty() {
+            text += &format!("secrets = \"{}\"\n", secrets::FILE);
+        }
+        text += FAULTS;
+        for role in self.roles.iter().filter(|role| role.count > 1) {
+            text += &format!("nodes.{} = {}\n", role.name, role.count);
+        }
+        for (name, value) in &self.env {
+            text += &format!("env.{name} = {}\n", Value::from(&**value));
+        }
+        text.extend(self.roles.iter().map(Role::text));
+        if !self.roles.iter().any(|role| role.has("finally.received")) {
+            text += "# On the node that has the results, print the id of each step that took effect:\n";
+            text += &format!("# finally.received = {}\n", Value::from(EXAMPLE_CHECK));
+        }
+        if !self.roles.iter().any(|role| role.has("step")) {
+            let is_store = |port: u16| [3306, 5432, 5672, 6379, 27017].contains(&port);
+            let web = self.published.values().find(|(_, port)| !is_store(*port));
+            let address = web.map_or("web:5000".to_owned(), |(role, port)| format!("{role}:{port}"));
+            text +=
+                &format!("\n# One operation, which is retried until it exits with 0:\n# [program.{}]\n", self.client());
+            text += &format!("# step = \"curl -fsS -m 2 {address}/orders -d id={{{{step.id}}}}\"\n");
+        }
+        text
+    }
+}
+
+/// A full hour that is at least an hour away. A set-up runs before it, and even then a certificate from a moment ago is valid.
+fn date(now: u64) -> jiff::Timestamp {
+    jiff::Timestamp::from_second((now + HOUR).next_multiple_of(HOUR).cast_signed()).unwrap_or_default()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_date_is_later_than_all_that_exists_already() {
+        let midnight = 1_800_057_600;
+        assert_eq!(date(midnight).to_string(), "2027-01-16T01:00:00Z");
+        assert_eq!(date(midnight - 1).to_string(), "2027-01-16T01:00:00Z");
+        assert_eq!(date(midnight + 13 * HOUR + 1).to_string(), "2027-01-16T15:00:00Z");
+    }
+
+    #[test]
+    fn a_published_port_leads_to_its_role() {
+        let mut draft = Draft { published: BTreeMap::from([(80, ("web".to_owned(), 8000))]), ..Draft::default() };
+        let command = "curl http://localhost:80/a 127.0.0.1:80 localhost:8080 my.localhost:80";
+        assert_eq!(draft.for_own_machine(command), "curl http://web:8000/a web:8000 localhost:8080 my.localhost:80");
+    }
+}

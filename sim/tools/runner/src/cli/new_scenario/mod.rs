@@ -1,0 +1,135 @@
+//! `stormproof new` in an existing project: writes a scenario from its Procfile, its Compose file or the given commands.
+//!
+//! `procfile`, `compose` and `services` each add roles to a `draft`, which becomes the file. `secrets` keeps passwords out of it.
+
+#![allow(clippy::disallowed_methods, clippy::disallowed_types, reason = "the project belongs to whoever asks for it")]
+
+mod compose;
+mod draft;
+mod procfile;
+mod secrets;
+mod services;
+
+use super::{Error, Outcome, Session, files, write_file};
+use clap::Args;
+use draft::{Draft, Role, is_name};
+use procfile::PROCFILE;
+use scenario::exit::Exit;
+use scenario::token::quoted_for_shell;
+use scenario::{Scenario, program};
+use services::Service;
+use std::path::{Path, PathBuf};
+use std::time::SystemTime;
+
+#[derive(Args)]
+#[group(multiple = true, conflicts_with_all = ["is_async", "git", "copy", "source"])]
+#[command(next_help_heading = "An existing project")]
+pub struct ExistingArgs {
+    /// A server, in addition to those of the project or in place of one of them. Repeat it for each.
+    #[arg(long, value_name = "NAME=COMMAND", value_parser = pair)]
+    command: Vec<(String, String)>,
+    /// A Compose file to read, even beside a Procfile or --command. Repeat it for each that overrides the first.
+    #[arg(long, value_name = "FILE")]
+    compose: Vec<PathBuf>,
+    /// Services to run from this machine's programs, with DATABASE_URL and REDIS_URL for all nodes.
+    #[arg(long, value_name = "SERVICES", value_delimiter = ',')]
+    with: Vec<Service>,
+    /// One client operation, in which {{step.id}} is unique. It is retried until it exits with 0.
+    #[arg(long, value_name = "COMMAND")]
+    step: Option<String>,
+    /// A command that prints the id of each step that took effect. It runs on this node after the faults.
+    #[arg(long, value_name = "NAME=COMMAND", value_parser = pair)]
+    received: Option<(String, String)>,
+    /// A variable for all nodes, such as REDIS_URL=redis://redis. Repeat it for each.
+    #[arg(long, value_name = "NAME=VALUE", value_parser = pair)]
+    env: Vec<(String, String)>,
+}
+
+fn pair(text: &str) -> Result<(String, String), String> {
+    let (name, value) = text
+        .split_once('=')
+        .filter(|(name, _)| is_name(name))
+        .ok_or("write a name of letters, digits, `-` and `_`, and then `=`")?;
+    Ok((name.to_owned(), value.to_owned()))
+}
+
+impl ExistingArgs {
+    /// Whether the user wants a scenario for this folder, and no new project.
+    pub fn applies_to(&self, folder: &Path) -> bool {
+        let ExistingArgs { command, compose, with, step, received, env } = self;
+        let has_flags =
+            command.len() + compose.len() + with.len() + env.len() > 0 || step.is_some() || received.is_some();
+        has_flags || folder.join(PROCFILE).exists() || compose::find(folder).is_some()
+    }
+}
+
+/// Writes the scenario and says what to do next.
+pub fn new_scenario(session: &mut Session<'_, '_>, folder: &Path, args: &ExistingArgs) -> Outcome {
+    let path = folder.join(files::USUAL);
+    let shown = path.strip_prefix(".").unwrap_or(&path).to_string_lossy();
+    if path.symlink_metadata().is_ok() {
+        return Err(Error::usage(format!("{shown} exists already: edit it, or move it away")));
+    }
+    let draft = make_draft(folder, args)?;
+    let now = SystemTime::UNIX_EPOCH.elapsed().unwrap_or_default();
+    let text = draft.text(now.as_secs());
+    let check = || Scenario::parse(&shown, &text, session.registry).map(drop).map_err(Error::InvalidFile);
+    // A mistake in a flag is corrected by running the command again, but one in a translation by editing the file.
+    let is_translated = draft.roles.iter().any(|role| role.has("image"));
+    if !is_translated && draft.secrets.is_empty() {
+        check()?;
+    }
+    draft.secrets.write(folder)?;
+    write_file(&path, text.as_bytes())?;
+    let checked = if draft.preparations.is_empty() { check() } else { Ok(()) };
+    let servers = draft.roles.iter().filter(|role| role.is_server());
+    let names = Vec::from_iter(servers.map(|role| &*role.name)).join(", ");
+    let console = &mut session.console;
+    console.say(format!("made {shown}, in which each server has a machine and a host name of its own: {names}"));
+    for note in draft.notes.iter().chain(&draft.secrets.note()) {
+        console.say(note);
+    }
+    checked?;
+    let is_complete = args.step.is_some() && args.received.is_some();
+    let sweep = program::command(&format!("sweep {} --stop-after-failures 1 --out storm", quoted_for_shell(&shown)));
+    let commands = [&draft.preparations[..], &[sweep]].concat().join("\n  ");
+    console.say(format!(
+        "Next{}:\n  {commands}",
+        if is_complete { "" } else { ", fill in its commented lines, and then" }
+    ));
+    Ok(Exit::Passed)
+}
+
+fn make_draft(folder: &Path, args: &ExistingArgs) -> Result<Draft, Error> {
+    let mut draft = Draft::default();
+    let usual = compose::find(folder);
+    let has_servers = folder.join(PROCFILE).exists() || !args.command.is_empty();
+    let is_compose = !args.compose.is_empty() || usual.is_some() && !has_servers;
+    if is_compose {
+        compose::read(&mut draft, folder, &args.compose)?;
+    } else {
+        procfile::read(&mut draft, folder)?;
+        draft.notes.extend(
+            usual.map(|name| format!("{name} was not read. To test its services instead, pass --compose {name}")),
+        );
+    }
+    for (name, command) in &args.command {
+        let command = draft.secrets.hide_given(name, command);
+        draft.add(Role::new(name).with("command", command));
+    }
+    let services = Vec::from_iter(Service::ALL.into_iter().filter(|it| args.with.contains(it)));
+    let stores = services.iter().map(|service| service.add_to(&mut draft)).collect::<Result<Vec<_>, _>>()?;
+    if !is_compose {
+        procfile::order(&mut draft, &stores);
+    }
+    if !draft.roles.iter().any(Role::is_server) {
+        let help = "add a Procfile or a Compose file, or pass --command NAME=COMMAND";
+        return Err(Error::usage(format!("there is no server to run: {help}")));
+    }
+    for (name, value) in &args.env {
+        let value = draft.secrets.hide_given(name, value);
+        draft.set_env(name, &value);
+    }
+    draft.add_test(args.step.as_deref(), args.received.as_ref());
+    Ok(draft)
+}
