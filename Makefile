@@ -158,7 +158,7 @@ guests: ## Sweeps five third-party protocol crates over SEEDS (0..10000), and re
 hosted: ## Sweeps tokio programs, ours among them, over HOSTED_SEEDS (0..1000).
 	tests/hosted/check.sh $(HOSTED_SEEDS) $(STEPS)
 
-programs: ## Sweeps SQLite, Redis, NATS, etcd, job queues and our own nodes and commands over HOSTED_SEEDS, or only CASES; PROGRAM=path skips the build; needs Python 3.11, apt and micromamba.
+programs: ## Sweeps SQLite, Redis, NATS, etcd, job queues, a Compose stack and our own nodes and commands over HOSTED_SEEDS, or only CASES; PROGRAM=path skips the build; needs Python 3.11, apt and micromamba.
 	$(if $(PROGRAM),,cargo build --release --locked)
 	python3 -B tests/programs/check.py $(or $(PROGRAM),$(TARGET)/release/stormproof) $(HOSTED_SEEDS) $(CASES)
 

@@ -44,6 +44,8 @@ jobs:
         with: { node-version: 26 }
       - if: matrix.target == 'programs' || matrix.target == 'hosted'
         run: apt-get update && apt-get install -y --no-install-recommends postgresql-15 ruby-sidekiq puma
+      - if: matrix.target == 'programs'
+        run: apt-get install -y --no-install-recommends mmdebstrap podman musl-tools busybox-static debian-archive-keyring
       # Each night sweeps new seeds. Those of hosted programs stay the same, because the checks expect known bugs in them.
       - name: make ${{ matrix.target }}
         env:

@@ -14,6 +14,7 @@ from functools import cache
 from pathlib import Path
 from re import findall
 
+import stacks
 import truth_table
 from checking import HERE, OUT, STORMPROOF, demand, processor_seconds, stormproof
 
@@ -195,13 +196,28 @@ def main() -> None:
     found = sorted(path.stem for path in HERE.glob("found/*.toml"))
     rows = truth_table.rows()
     queues = dict.fromkeys(row.library.name for row in rows)
-    known = ["sqlite", "redis", "nats", "etcd", *OURS, *losses, *found, *queues, "postgres", "mariadb", *tried]
+    known = [
+        "sqlite",
+        "redis",
+        "nats",
+        "etcd",
+        *OURS,
+        *losses,
+        *found,
+        *queues,
+        *stacks.CASES,
+        "postgres",
+        "mariadb",
+        *tried,
+    ]
     names = [*known, *hunts, *(row.name for row in rows)]
     for name in sys.argv[3:] or known:
         demand(name in names, f"there is no case {name}: name one of {', '.join(names)}")
         if chosen := [row for row in rows if name in (row.name, row.library.name)]:
             for row in chosen:
                 row.check()
+        elif name in stacks.CASES:
+            stacks.CASES[name]()
         elif name in hunts:
             Hunt(**hunts[name]).sweep(name, sys.argv[2])
         elif name in losses:

@@ -1,6 +1,7 @@
 """Checks that the verdicts on real job queues are those of queues/table.toml."""
 
 import json
+import re
 import shutil
 import subprocess
 import tomllib
@@ -89,7 +90,10 @@ class Row:
         flags = ["--env", f"VARIANT={self.variant}", "--step", STEP, "--received", self.library.received]
         made = stormproof("new", project, *flags)
         demand(made.returncode == 0, made.stderr)
-        return project / "stormproof.toml"
+        scenario = project / "stormproof.toml"
+        # With today's date, each night would have other runs.
+        scenario.write_text(re.sub(r"(?m)^date .*\n", "", scenario.read_text()))
+        return scenario
 
     def passes(self, scenario: Path) -> str:
         swept = stormproof("sweep", scenario, "--seeds", f"0..{self.seeds}", "--recheck", 0)

@@ -30,11 +30,13 @@ use std::{env, fs, thread};
 const POLLS_MAX: usize = 600;
 
 /// The pages of the guide, each with the example that it belongs to. The pages of one example share a folder, in this order.
-pub const CHAPTERS: [(&str, &str); 16] = [
+pub const CHAPTERS: [(&str, &str); 17] = [
     ("readme", "README.md"),
     ("redis", "book/src/guide/quick-start.md"),
     ("redis", "book/src/guide/how-a-run-works.md"),
     ("application", "book/src/guide/applications.md"),
+    // It needs images, so `make programs` follows it.
+    ("compose", "book/src/guide/compose.md"),
     ("orders", "book/src/guide/executables.md"),
     ("shop", "book/src/guide/tokio.md"),
     ("store", "book/src/guide/stores.md"),
