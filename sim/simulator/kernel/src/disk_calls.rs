@@ -1,6 +1,7 @@
 //! The kernel's implementation of [`Storage`], with all storage faults.
 
 use crate::disk::footprint::{CHANGE_BYTES, index_bytes};
+use crate::disk::image::PAGE;
 use crate::disk::{Doer, FileSystem, Growth, Ino};
 use crate::draw::{Identity, Purpose, Step};
 use crate::effect::{EffectKind, Object};
@@ -9,6 +10,7 @@ use crate::process::{Handle, Process};
 use crate::span::FOREVER;
 use crate::span::Span;
 use crate::syscall::ProcessHost;
+use crate::world::World;
 use contract::disk::{Space, Stat, Storage};
 use contract::machine::DiskTiming;
 use contract::{DiskError, File, Mark, Open, mark};
@@ -137,9 +139,25 @@ impl ProcessHost<'_> {
     /// Writes as much as fits at `offset`.
     #[inline(always)]
     fn put(&mut self, started: StartedCall, ino: Ino, offset: u64, bytes: &[u8]) -> Result<usize, DiskError> {
+        if started.is_faulty {
+            return self.put_under_faults(started, ino, offset, bytes);
+        }
+        self.fill(started, ino, offset, bytes)
+    }
+
+    /// Apart from [`ProcessHost::put`], whose copy of [`ProcessHost::fill`] then has no code for faults.
+    #[inline(never)]
+    fn put_under_faults(
+        &mut self,
+        started: StartedCall,
+        ino: Ino,
+        offset: u64,
+        bytes: &[u8],
+    ) -> Result<usize, DiskError> {
         self.attempt(started, Operation::Write, |host| host.fill(started, ino, offset, bytes))
     }
 
+    #[inline(always)]
     fn fill(&mut self, started: StartedCall, ino: Ino, offset: u64, bytes: &[u8]) -> Result<usize, DiskError> {
         let offset = usize::try_from(offset).map_err(|_| DiskError::Invalid)?;
         let whole = bytes.len();
@@ -162,6 +180,10 @@ impl ProcessHost<'_> {
             return Ok(count);
         }
         self.disk().write(ino, offset, bytes, doer)?;
+        if offset % PAGE + count >= PAGE && grown > 0 {
+            let World { nodes, filled_pages, .. } = &mut *self.world;
+            nodes[self.node].disk.share_pages(ino, offset..offset + count, filled_pages);
+        }
         if started.is_faulty && count > 0 {
             self.make_phantom(started.about, ino);
         }

@@ -299,8 +299,8 @@ impl<E> Queue<E> {
                 std::hint::black_box(self.events[slot as usize].0.is_some());
             }
         }
-        // Later pushes tend to be due later, so this leaves less to sort.
-        self.today.extend(named.iter().rev().map(|&slot| {
+        let ordered = self.roughly_ordered(named);
+        self.today.extend(ordered[..named.len()].iter().map(|&slot| {
             let Date { time, sequence, .. } = self.dates[slot as usize];
             Entry { time, sequence, slot }
         }));
@@ -311,6 +311,30 @@ impl<E> Queue<E> {
             slot = next;
         }
         self.today.sort_unstable_by(|a, b| b.cmp(a));
+    }
+
+    /// The slots of one day, latest first unless their times are nearly equal. Sorting random times mispredicts a branch
+    /// for each, whereas counting the later ones needs no branch, and leaves the sort nothing to move.
+    #[inline(always)]
+    fn roughly_ordered(&self, slots: &[u32]) -> Day {
+        const PLACE_BITS: u32 = 4;
+        // A key is the top of the time within the day, and the place, which makes it unique.
+        let mut keys = [0; 1 << PLACE_BITS];
+        for ((key, &slot), place) in keys.iter_mut().zip(slots).zip(0..) {
+            let top = self.dates[slot as usize].time << (u64::BITS - self.shift) >> (u32::BITS + 1 + PLACE_BITS);
+            *key = (top as i32) << PLACE_BITS | place;
+        }
+        let mut later = [0u32; 1 << PLACE_BITS];
+        for other in &keys[..slots.len()] {
+            for (count, key) in later.iter_mut().zip(&keys) {
+                *count += u32::from(other > key);
+            }
+        }
+        let mut ordered = Day::default();
+        for (count, &slot) in later.iter().zip(slots) {
+            ordered[*count as usize % ordered.len()] = slot;
+        }
+        ordered
     }
 
     /// The next day within reach that has events.

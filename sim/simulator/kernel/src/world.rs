@@ -5,6 +5,7 @@
 //! other event before its end. If it dies within the span, the effects with later stamps are undone.
 
 use crate::details::{self, Details};
+use crate::disk::image::FilledPages;
 use crate::draw::{Draw, Identity, Purpose, StreamFor, within};
 use crate::effect::Effect;
 use crate::event::{Event, Message};
@@ -87,6 +88,7 @@ pub struct World {
     pub(crate) codec_mask: u64,
     /// A reused buffer for encoding messages.
     pub(crate) scratch: Vec<u8>,
+    pub(crate) filled_pages: FilledPages,
 }
 
 impl World {
@@ -124,6 +126,7 @@ impl World {
                 sample => sample.next_power_of_two() - 1,
             },
             scratch: Vec::with_capacity(256),
+            filled_pages: FilledPages::default(),
             settings: Arc::new(Settings {
                 faults: Vec::new(),
                 expected_panic: settings.expected_panic.clone(),

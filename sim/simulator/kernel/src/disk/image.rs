@@ -6,7 +6,7 @@ use std::ops::Range;
 use std::sync::Arc;
 
 /// Size of a page of the page cache, in bytes.
-pub(super) const PAGE: usize = 4096;
+pub(crate) const PAGE: usize = 4096;
 /// Each of a file's first pages has an entry in a vector, which is fast. Later holes take no memory.
 pub(super) const NEAR_PAGES: usize = if cfg!(test) { 3 } else { 1 << 18 };
 
@@ -161,7 +161,21 @@ impl Image {
     }
 
     /// Writes `bytes` at `offset`; a gap after the old end reads as zeros.
+    #[inline]
     pub fn write(&mut self, offset: usize, bytes: &[u8]) {
+        let at = offset % PAGE;
+        match self.pages.get_mut(offset / PAGE) {
+            Some(Some(page)) if (1..=PAGE - at).contains(&bytes.len()) => {
+                Arc::make_mut(page)[at..at + bytes.len()].copy_from_slice(bytes);
+                self.len = self.len.max(offset + bytes.len());
+            }
+            _ => self.write_pages(offset, bytes),
+        }
+    }
+
+    /// Like [`Image::write`], for bytes that need a new page or several.
+    #[inline(never)]
+    fn write_pages(&mut self, offset: usize, bytes: &[u8]) {
         let end = offset + bytes.len();
         if end > self.len.next_multiple_of(PAGE) {
             self.resize(end);
@@ -196,6 +210,28 @@ impl Image {
             self.pages.resize(pages, Some(zeros()));
         }
         self.len = len;
+    }
+}
+
+/// The latest pages that appends have filled on any disk, each with its number in its file.
+///
+/// Replicas append the same bytes to their logs at about the same time. They then share those pages, so a log takes
+/// its memory only once. Fresh memory costs more time than the append itself.
+#[derive(Clone, Default)]
+pub(crate) struct FilledPages([Option<(usize, Page)>; 16]);
+
+impl Image {
+    /// Replaces each page that these appended bytes have filled with an equal one of `filled`, or else adds it there.
+    ///
+    /// Only pages of the same number are shared, so [`Image::distinct_pages`] stays as it is, and with it the run.
+    pub(super) fn share(&mut self, appended: Range<usize>, filled: &mut FilledPages) {
+        for number in appended.start / PAGE..appended.end / PAGE {
+            let Some(Some(page)) = self.pages.get_mut(number) else { continue };
+            match &mut filled.0[number % filled.0.len()] {
+                Some((other, equal)) if *other == number && equal == page => *page = Arc::clone(equal),
+                place => *place = Some((number, Arc::clone(page))),
+            }
+        }
     }
 }
 
@@ -255,6 +291,22 @@ fn zeros() -> Arc<[u8; PAGE]> {
 mod tests {
     use super::*;
     use proptest::prelude::*;
+
+    #[test]
+    fn equal_logs_share_their_full_pages_until_one_of_them_changes() {
+        let (mut filled, mut logs) = (FilledPages::default(), [(); 3].map(|()| Image::default()));
+        for (log, byte) in logs.iter_mut().zip([1, 1, 2]) {
+            log.write(0, &[byte; 2 * PAGE + 1]);
+            log.share(0..log.len(), &mut filled);
+        }
+        let shared = |one: &Image, other: &Image| {
+            Vec::from_iter((0..3).filter(|it| std::ptr::eq(one.page(*it).unwrap(), other.page(*it).unwrap())))
+        };
+        assert_eq!((shared(&logs[0], &logs[1]), shared(&logs[0], &logs[2])), (vec![0, 1], vec![]));
+        assert_eq!(logs[1].distinct_pages(), 3);
+        logs[0].write(0, &[9]);
+        assert_eq!(logs.map(|log| log.slice(0, 1)[0]), [9, 1, 2]);
+    }
 
     proptest! {
         #[test]

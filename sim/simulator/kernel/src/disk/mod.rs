@@ -35,7 +35,7 @@ use contract::machine::{Attributes, DiskGuarantees};
 use contract::program::{InitialFiles, directories_above};
 use contract::{DiskError, Open, ProcessId};
 use damage::Blemish;
-use image::Image;
+use image::{FilledPages, Image};
 use linux::{Ledger, TICK};
 use quota::Quota;
 use std::collections::BTreeMap;
@@ -202,6 +202,7 @@ impl FileSystem {
     }
 
     /// Writes into a file; the caller has checked the space.
+    #[inline]
     pub fn write(&mut self, ino: Ino, offset: usize, bytes: &[u8], doer: Doer) -> Result<(), DiskError> {
         let order = self.next_order(doer);
         let inode = self.inode_mut(ino)?;
@@ -214,14 +215,27 @@ impl FileSystem {
         let grown = image.space() - old_space;
         inode.undo_bytes += old.len();
         let may_be_large = inode.undo_bytes > UNDO_BYTES_MAX;
-        let mut pending = Pending::new(doer, order, Change::Write { offset, len: bytes.len(), old, old_len });
-        pending.changes_time = doer.stamp >= std::mem::replace(&mut inode.written_at, doer.stamp) + TICK;
-        inode.pending.push(pending);
+        let changes_time = doer.stamp >= std::mem::replace(&mut inode.written_at, doer.stamp) + TICK;
+        // `push` would build it on the stack first, and copying freshly written fields stalls the processor.
+        inode.pending.extend(std::iter::once_with(|| {
+            let change = Change::Write { offset, len: bytes.len(), old, old_len };
+            let mut pending = Pending::new(doer, order, change);
+            pending.changes_time = changes_time;
+            pending
+        }));
         inode.touch(doer.process);
         if inode.links > 0 {
             self.used += grown as u64;
         }
         if may_be_large { self.write_back_if_large(ino, doer) } else { Ok(()) }
+    }
+
+    /// See [`FilledPages`].
+    #[cold]
+    pub(crate) fn share_pages(&mut self, ino: Ino, appended: Range<usize>, filled: &mut FilledPages) {
+        if let Ok(Inode { body: Body::File(image), .. }) = self.inode_mut(ino) {
+            image.share(appended, filled);
+        }
     }
 
     /// Sets a file's length.
