@@ -5,9 +5,10 @@ It exits with 0 if Redis refuses its log.
 redis_real.py REDIS_SERVER
     Redis appends to a torn time stamp. A limit on the size of files cuts one write short and kills the server,
     as a crash inside that write would.
-unshare --mount redis_real.py REDIS_SERVER ext4
-    With the default `appendfsync`, a power loss leaves zeros at the end of the log.
-    This needs root, because it shuts down ext4 on a loop image of its own.
+unshare --mount redis_real.py REDIS_SERVER ext4|xfs|btrfs [everysec|always]
+    On ext4 with the default `appendfsync`, a power loss leaves zeros at the end of the log.
+    This needs root, because it mounts loop images of its own. They lie on an XFS, which clones a file atomically,
+    and the clone of a mounted image is what a power loss would leave.
 """
 
 import fcntl
@@ -24,9 +25,9 @@ from contextlib import contextmanager, suppress
 from pathlib import Path
 
 SETTINGS = "--port 0 --unixsocket socket --appendonly yes --aof-timestamp-enabled yes"
-# From linux/ext4.h: stops all writes, without committing the journal.
-EXT4_IOC_SHUTDOWN, NO_LOG_FLUSH = 0x8004587D, 2
-POWER_LOSSES = 50
+# From linux/fs.h.
+FICLONE = 0x40049409
+POWER_LOSSES = 100
 
 
 class Server:
@@ -83,46 +84,67 @@ def mounted(image: Path) -> Iterator[Path]:
         subprocess.run(["umount", point], check=True)
 
 
+def make_image(image: Path, file_system: str, mebibytes: int) -> None:
+    with image.open("wb") as file:
+        file.truncate(mebibytes << 20)
+    # Otherwise so small an ext4 gets blocks of 1,024 bytes.
+    options = ["-b", "4096"] if file_system == "ext4" else []
+    subprocess.run([f"mkfs.{file_system}", "-q", *options, image], check=True, stdout=subprocess.DEVNULL)
+
+
 def write_until_down(server: Server) -> None:
     while server.ask("RPUSH list value").startswith(":"):
         pass
 
 
-def commit_until_down(path: Path) -> None:
+def commit_until_down(server: Server, path: Path) -> None:
     """Another program on the same disk, whose syncs commit the journal as its timer does every five seconds."""
-    with suppress(OSError), path.open("wb", buffering=0) as file:
-        while file.write(b"x"):
+    with path.open("wb", buffering=0) as file:
+        while server.process.returncode is None:
+            file.write(b"x")
             os.fsync(file.fileno())
 
 
-def starts_after_power_loss() -> bool:
-    with tempfile.TemporaryDirectory() as folder:
-        image = Path(folder, "image")
-        subprocess.run(["mkfs.ext4", "-q", "-b", "4096", image, "64M"], check=True, stdout=subprocess.DEVNULL)
-        with mounted(image) as disk, Server(disk, "everysec") as server:
+def power_losses(image: Path, syncs: str) -> list[Path]:
+    """What power losses at different moments would leave of the image, while Redis works on it."""
+    clones = [image.with_name(f"left-{nth}") for nth in range(POWER_LOSSES)]
+    with mounted(image) as disk, image.open("rb") as running:
+        with Server(disk, syncs) as server:
             writers = [
                 threading.Thread(target=write_until_down, args=[server]),
-                threading.Thread(target=commit_until_down, args=[disk / "other"]),
+                threading.Thread(target=commit_until_down, args=[server, disk / "other"]),
             ]
             for writer in writers:
                 writer.start()
-            time.sleep(0.1)
-            top = os.open(disk, os.O_RDONLY)
-            fcntl.ioctl(top, EXT4_IOC_SHUTDOWN, NO_LOG_FLUSH.to_bytes(4, sys.byteorder))
-            os.close(top)
-            for writer in writers:
-                writer.join()
-        with mounted(image) as disk:
-            with Server(disk) as server:
-                has_started = server.ask("PING") == "+PONG"
-            if not has_started:
-                tail = next(disk.glob("appendonlydir/*.incr.aof")).read_bytes()[-40:]
-                print(f"the log ends in {tail!r}: {server.output.splitlines()[-1][:110]}")
-        return has_started
+            for clone in clones:
+                time.sleep(0.03)
+                with clone.open("wb") as file:
+                    fcntl.ioctl(file, FICLONE, running.fileno())
+        for writer in writers:
+            writer.join()
+    return clones
 
 
-if sys.argv[2:] == ["ext4"]:
-    refusals = sum(not starts_after_power_loss() for _ in range(POWER_LOSSES))
+def starts_from(image: Path) -> bool:
+    with mounted(image) as disk:
+        with Server(disk) as server:
+            has_started = server.ask("PING") == "+PONG"
+        if not has_started:
+            tail = next(disk.glob("appendonlydir/*.incr.aof")).read_bytes()[-40:]
+            print(f"the log ends in {tail!r}: {server.output.splitlines()[-1][:110]}")
+    return has_started
+
+
+def count_refusals(file_system: str, syncs: str = "everysec") -> int:
+    with tempfile.TemporaryDirectory() as folder:
+        make_image(Path(folder, "outer"), "xfs", 1 << 16)
+        with mounted(Path(folder, "outer")) as outer:
+            make_image(outer / "running", file_system, 320)
+            return sum(not starts_from(left) for left in power_losses(outer / "running", syncs))
+
+
+if sys.argv[2:]:
+    refusals = count_refusals(*sys.argv[2:])
     print(f"Redis did not start after {refusals} of {POWER_LOSSES} power losses")
     sys.exit(0 if refusals else 1)
 # The time stamp has 16 bytes. Redis removes a torn command behind it, as `aof-load-truncated` promises.

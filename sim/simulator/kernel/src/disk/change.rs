@@ -28,6 +28,8 @@ pub struct Pending {
     pub(super) is_reported: bool,
     /// It is a write that is sure to give its file another time than the one before.
     pub(super) changes_time: bool,
+    /// It is a write whose sync began before any commit could overtake it. Only Linux file systems set this.
+    pub(super) is_synced_at_once: bool,
     pub(super) change: Change,
     /// What a truncation has cut off beyond the `tail` of its change. Few files are that long.
     pub(super) far_tail: Option<Arc<FarPages>>,
@@ -98,6 +100,7 @@ impl Pending {
             writeback,
             is_reported: false,
             changes_time: false,
+            is_synced_at_once: false,
             far_tail: None,
             change,
         }

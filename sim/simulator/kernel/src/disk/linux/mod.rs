@@ -26,6 +26,9 @@ pub(super) const WRITE_BACK_AGE: u64 = 37 * SECOND;
 /// The longest tick of the clock that dates files. A write within the tick of the previous one leaves the inode as it is.
 pub(super) const TICK: u64 = SECOND / 100;
 
+/// A write that has waited for this long may well have met a commit.
+const QUIET_TIME: u64 = SECOND / 50;
+
 /// The age at which metadata is durable without a sync.
 pub(super) fn commit_age(linux: LinuxFs) -> u64 {
     if linux == LinuxFs::Ext4 { FAST_COMMIT_AGE } else { SLOW_COMMIT_AGE }
@@ -44,6 +47,14 @@ pub(super) struct Ledger {
     /// The latest two inodes whose syncs have begun, each with the last change before that.
     latest_syncs: [(Ino, u64); 2],
     next_write_back: u64,
+}
+
+impl Ledger {
+    /// Whether a commit may well have come by `at`, while this write to `ino` was waiting in the page cache.
+    fn has_met_commit(&self, ino: Ino, write: &Pending, at: u64) -> bool {
+        let is_later = |(synced, after): &(Ino, u64)| *synced != ino && write.order <= *after;
+        write.age(at) >= QUIET_TIME || write.is_unsynced() && self.latest_syncs.iter().any(is_later)
+    }
 }
 
 /// Syncs that each cover all changes up to some order.
@@ -116,6 +127,11 @@ impl FileSystem {
             None => {}
         }
         let Some(ledger) = &mut self.ledger else { return };
+        // A sync sends the data on its way first, so no later commit overtakes it, however slow the disk is.
+        let own = self.inodes.get_mut(ino as usize).into_iter().flatten().flat_map(|inode| &mut inode.pending);
+        for write in own.filter(|it| !it.is_metadata() && extent.has(it)) {
+            write.is_synced_at_once |= !ledger.has_met_commit(ino, write, sync.event);
+        }
         ledger.last_sync = ledger.last_sync.max(sync.stamp);
         ledger.journal.add(records.committed_by(extent, LinuxFs::Ext4), sync);
         ledger.tree_log.add(logged, self.changes, sync);

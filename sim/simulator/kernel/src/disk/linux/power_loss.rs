@@ -12,10 +12,8 @@ use contract::machine::LinuxFs;
 use std::collections::BTreeSet;
 use std::ops::Range;
 
-/// An append leaves zeros only if a commit overtakes its data. That is common if the data waits, but rare if the append is
-/// synced at once. Beside a busy neighbour, real ext4 left Redis's log so in 7 of 50 power losses with `appendfsync everysec`,
-/// and in none with `always`. So a younger append than this is overtaken only in one of so many power losses.
-const QUIET_TIME: u64 = 20_000_000;
+/// An append leaves zeros only if a commit overtakes its data, which is common once it has met one. Otherwise that
+/// happens in one of so many power losses, and never if it is synced at once, as `tests/programs/redis_real.py` shows.
 const OVERTAKEN_ODDS: u32 = 64;
 
 impl FileSystem {
@@ -105,8 +103,9 @@ impl Commit<'_> {
                 let end = one.written_bytes().end.min(len);
                 let grows = is_committed && end > synced && one.change.old_len().is_some_and(|old_len| end > old_len);
                 let is_ordered = grows
-                    && !self.has_met_commit(ino, one)
-                    && !*is_overtaken.get_or_insert_with(|| chooser.manner(&[OVERTAKEN_ODDS - 1, 1]) == 1);
+                    && (one.is_synced_at_once
+                        || !self.ledger.has_met_commit(ino, one, self.at)
+                            && !*is_overtaken.get_or_insert_with(|| chooser.manner(&[OVERTAKEN_ODDS - 1, 1]) == 1));
                 let sectors =
                     data_fate(one, len, is_committed, if is_ordered { W::Everything } else { written }, chooser);
                 Tear { grown_to: if grows { end } else { 0 }, sectors }.in_short()
@@ -116,17 +115,6 @@ impl Commit<'_> {
             }
         }
         fates
-    }
-
-    /// Whether a commit may well have come while this write was waiting in the page cache. On ext4, an interrupted
-    /// sync of its own file does not count, because that waits for the data before it commits.
-    fn has_met_commit(&self, ino: Ino, write: &Pending) -> bool {
-        let is_later = |(synced, after): &(Ino, u64)| *synced != ino && write.order <= *after;
-        let has_met_sync = match self.linux {
-            LinuxFs::Ext4 => self.ledger.latest_syncs.iter().any(is_later),
-            _ => self.ledger.tree_log.may_have(write.order),
-        };
-        write.age(self.at) >= QUIET_TIME || write.is_unsynced() && has_met_sync
     }
 
     /// Chooses the length of a file, which these changes may have raised from `least`.

@@ -139,14 +139,27 @@ fn sectors_are_atomic_and_on_btrfs_so_are_pages() {
 
 #[test]
 fn an_append_seldom_leaves_zeros_unless_it_has_had_time_to_meet_a_commit() {
-    let zeros = |script: &str| {
-        let desk = after(desk_of(LinuxFs::Ext4), script);
-        (0..2_000).filter(|seed| drawn(&desk.disk, desk.now, *seed)["old"].ends_with(&[0])).count()
-    };
-    assert!((1..20).contains(&zeros("append old")));
-    assert!((1..20).contains(&zeros("append old; interrupted-sync old")));
-    assert!(zeros("append old; wait 1") > 200);
-    assert!(zeros("append old; append log; sync log") > 200);
+    for linux in [LinuxFs::Ext4, LinuxFs::Btrfs] {
+        let zeros = |script: &str| {
+            let desk = after(desk_of(linux), script);
+            (0..2_000).filter(|seed| drawn(&desk.disk, desk.now, *seed)["old"].ends_with(&[0])).count()
+        };
+        assert!((1..20).contains(&zeros("append old")));
+        assert!(zeros("append old; wait 1") > 200);
+        assert!(zeros("append old; append log; sync log") > 200);
+    }
+}
+
+#[test]
+fn an_append_that_is_synced_at_once_leaves_no_zeros() {
+    let has_zeros = |it: &State| it["old"].contains(&0);
+    for end in ["", "; wait 1", "; append log; sync log"] {
+        check(&format!("append old; interrupted-sync old{end}"), has_zeros, "");
+        check(&format!("append old; interrupted-sync old{end}"), |it| it["old"].len() == 1_024, ALL);
+    }
+    check("append old; wait 1; interrupted-sync old", has_zeros, "ext4 btrfs");
+    check("append old; append log; sync log; interrupted-sync old", has_zeros, "ext4 btrfs");
+    check("append old; interrupted-sync old; append old", has_zeros, "ext4 btrfs");
 }
 
 #[test]
