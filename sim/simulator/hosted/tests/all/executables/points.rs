@@ -43,6 +43,29 @@ fn a_rare_window_is_found_in_one_round_and_shrinks_to_a_scripted_crash() {
     project.says(Exit::Violated, "replay @/small.toml", &["it still fails the same way"]);
 }
 
+/// The worker lags so far that other crashes are nearer to the step than the one that loses it.
+#[test]
+fn shrinking_first_tries_the_crash_that_held_the_failing_step() {
+    let project = Project::of(
+        "project = '.'
+        fault = [{ kind = 'process_crash' }]
+        limits = { liveness = '6s', watch = '1s' }
+        env.SAFE = '1'
+        program.client.step = './shop web {{step.id}}'
+        [program.web]
+        command = '''./shop & while sleep 2; do
+            while read id; do [ -e $id ] || { : > $id; echo $id >> done; }; done < orders
+        done'''
+        finally.received = 'cat done'",
+    );
+    fs::copy(&*SHOP, project.0.path().join("shop")).unwrap();
+    for name in ["orders", "done"] {
+        fs::write(project.0.path().join(name), "").unwrap();
+    }
+    let said = project.expect(Exit::Passed, "shrink @/test.toml --seed 0 --effort 0 --jobs 1 --out @/small.toml");
+    assert!(said.contains(" 1 run  timeline "), "{said}");
+}
+
 #[test]
 fn a_sweep_counts_the_points_that_have_had_their_crash() {
     let (project, sweep) = (shop("", "env.SAFE = '1'"), "sweep @/test.toml --seeds 0..2 --recheck 0");
