@@ -49,7 +49,11 @@ impl Choice {
         if asked.has_names && has_programs {
             added.extend(general_defaults(registry).filter(|kind| !is_replaced(kind, names, asked.has_model)));
         }
-        if has_programs && !names.contains(&AT_LEAST_ONCE) {
+        let wants_delivery = match has_programs {
+            true => !names.contains(&AT_LEAST_ONCE),
+            false => !asked.has_names && !kinds.iter().any(reads_deliveries),
+        };
+        if wants_delivery {
             added.retain(|kind| kind.name != DELIVERY);
             added.extend(registry.known_oracles().find(|kind| kind.name == DELIVERY));
         }
@@ -83,6 +87,12 @@ fn is_replaced(default: &OracleKind, names: &[&str], has_model: bool) -> bool {
         DELIVERY => names.contains(&AT_LEAST_ONCE),
         _ => has_model && is_model(default),
     }
+}
+
+/// Such an oracle of the user's may make another promise about these facts, or give them other fields.
+fn reads_deliveries(kind: &OracleKind) -> bool {
+    let panel = Panel::new(&[*kind]);
+    ["delivery.sent", "delivery.acked", "delivery.received"].iter().any(|it| !panel.declared_readers(it).is_empty())
 }
 
 /// Whether an oracle says how consistent a store is. `sessions` does so with facts of its own.

@@ -4,7 +4,7 @@
 
 use crate::upgrades::Heard;
 use component::{Ctx, Service};
-use contract::{Halt, Mark};
+use contract::{Halt, Mark, mark};
 use runner::Registry;
 use runner::test::Test;
 use std::process::Command;
@@ -25,6 +25,7 @@ impl Service for Actor {
         match &*std::env::var(MANNER).unwrap() {
             "panics" => panic!("a bug"),
             "promises" => ctx.mark(Mark::new("delivery.acked")),
+            "invents" => ctx.mark(mark!("delivery.received", consumer = "user", message = 1u64)),
             _ => {}
         }
         ctx.mark(Mark::new("workload.done"));
@@ -58,9 +59,18 @@ fn inner(manner: &str, variables: &[(&str, &str)]) -> (bool, String) {
 
 #[test]
 fn a_passing_test_shows_its_warnings() {
-    if !sweep_if_inner("") {
+    if !sweep_if_inner("expect.oracles = ['convergence']") {
         let (has_passed, said) = inner("promises", &[]);
         assert!(has_passed && said.contains("warning: `delivery.acked` is not checked"), "{said}");
+    }
+}
+
+#[test]
+fn deliveries_are_checked_if_the_scenario_names_no_oracles() {
+    if !sweep_if_inner("") {
+        let (has_passed, said) = inner("invents", &[]);
+        assert!(!has_passed && said.contains("delivery/E2"), "{said}");
+        assert!(inner("works", &[]).0);
     }
 }
 
