@@ -222,17 +222,8 @@ impl Policy {
     /// Reads a policy.
     ///
     /// # Errors
-    /// The first error in it.
+    /// The first error in it. A path, a price or a budget that can never apply is one, because it would protect nothing.
     pub fn read(text: &str) -> Result<Policy, PolicyError> {
-        let (policy, dead_rules) = Policy::read_with_dead_rules(text)?;
-        dead_rules.into_iter().next().map_or(Ok(policy), Err)
-    }
-
-    /// Reads a policy, and lists the paths, prices and budgets that can never apply. The first releases accepted them.
-    ///
-    /// # Errors
-    /// The first error of any other kind.
-    pub fn read_with_dead_rules(text: &str) -> Result<(Policy, Vec<PolicyError>), PolicyError> {
         let error = |at: usize, message: String| PolicyError {
             line: 1 + text.bytes().take(at).filter(|byte| *byte == b'\n').count(),
             message,
@@ -274,8 +265,7 @@ impl Policy {
                 dead_rules.push(error(spanned.span().start, format!("the budget `{name}` can never apply {why}")));
             }
         }
-        dead_rules.sort_by_key(|rule| rule.line);
-        Ok((policy, dead_rules))
+        dead_rules.into_iter().min_by_key(|rule| rule.line).map_or(Ok(policy), Err)
     }
 
     /// Checks that each name in a budget can occur in a request that is charged to it.

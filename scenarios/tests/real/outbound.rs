@@ -255,20 +255,22 @@ fn evidence_that_a_restart_offers_again_is_no_gap_in_the_report() {
 }
 
 #[test]
-fn dead_rules_are_tolerated_at_the_start_but_cannot_be_added() {
-    let rules = "drop = ['a*']\nprices.'m*' = { input = 1, output = 1 }\n[budgets.b]\nbytes = 1\nsenders = []";
-    let site = Site::new("outbound-dead-rules", &ONE, rules);
-    site.running.feed(&["outbound", "check", "policy.toml"], "", 2);
-    let mut gateway = site.gateway(&ONE);
-    let _open = gateway.post("/model", "", "");
-    assert_eq!(header(&site.next().0, "content-length"), "0");
+fn a_rule_that_can_never_apply_is_refused_at_the_start_and_in_a_reload() {
+    let site = Site::new("outbound-dead-rules", &ONE, "drop = ['a']");
     let path = site.running.folder.join("policy.toml");
-    let policy = std::fs::read_to_string(&path).unwrap().replace("version = 1", "version = 2");
-    std::fs::write(&path, policy.replace("a*", "b*")).unwrap();
+    let policy = std::fs::read_to_string(&path).unwrap();
+    for (rule, complaint) in [
+        ("drop = ['a*']", "policy.toml:4: `a*`"),
+        ("prices.'m*' = { input = 1, output = 1 }", "policy.toml:4: the price"),
+        ("[budgets.b]\nbytes = 1\nsenders = []", "policy.toml:4: the budget"),
+    ] {
+        std::fs::write(&path, policy.replace("drop = ['a']", rule)).unwrap();
+        site.running.expect("outbound serve --policy policy.toml --listen 127.0.0.1:0", 2, complaint);
+    }
+    std::fs::write(&path, &policy).unwrap();
+    let mut gateway = site.gateway(&ONE);
+    std::fs::write(&path, policy.replace("version = 1", "version = 2").replace("'a'", "'b*'")).unwrap();
     assert!(until(&mut gateway.log, "policy.toml:4: `b*`").contains("stays in force"));
-    std::fs::write(&path, policy).unwrap();
-    let log = until(&mut gateway.log, "policy.toml:6: the budget");
-    assert!(log.contains("2 of the policy is in force") && log.contains("policy.toml:5: the price"), "{log}");
 }
 
 #[test]

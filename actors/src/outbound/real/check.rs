@@ -1,7 +1,7 @@
 //! `stormproof outbound check`: what would leave. Nothing is sent or recorded.
 
 use super::summary::{self, money, removed};
-use super::{PolicyFile, UNNAMED, failure, now, read, show, vault};
+use super::{UNNAMED, failure, now, read, read_policy, show, vault};
 use client::cli::{Failure, USAGE};
 use outbound::placeholder::Naming;
 use outbound::policy::Trust;
@@ -40,9 +40,7 @@ pub(super) struct Arguments {
 }
 
 pub(super) fn run(args: &Arguments, catalog: &stormproof_node::node::Catalog) -> Result<ExitCode, Failure> {
-    let file = PolicyFile::read(&args.policy)?;
-    file.check(&args.policy, &[])?;
-    let policy = file.policy;
+    let policy = read_policy(&args.policy)?;
     let destination = args.to.as_ref().or(policy.destinations.keys().next().map(|name| &name.0));
     let destination = destination
         .ok_or_else(|| failure(USAGE, "the policy has no destination", "add [destinations.NAME] with a url"))?;

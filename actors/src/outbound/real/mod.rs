@@ -108,28 +108,11 @@ fn write(path: &Path, text: &str) -> Result<(), Failure> {
         .map_err(|error| failure(USAGE, format!("{}: {error}", path.display()), "name a file that can be written"))
 }
 
-/// A policy, and those of its rules that can never apply.
-struct PolicyFile {
-    policy: Policy,
-    dead_rules: Vec<PolicyError>,
-    text: String,
-}
-
-impl PolicyFile {
-    fn read(path: &Path) -> Result<PolicyFile, Failure> {
-        let bytes = input::bytes(path, input::FILE_BYTES_MAX).map_err(unreadable)?;
-        let text = input::Text::new(path.display(), &bytes[..]).whole();
-        let text = text.or_else(|error| policy_despite_encoding(&bytes).ok_or_else(|| failure(USAGE, error, "")))?;
-        let (policy, dead_rules) =
-            Policy::read_with_dead_rules(&text).map_err(|error| wrong_policy(path, &text, &error))?;
-        Ok(PolicyFile { policy, dead_rules, text })
-    }
-
-    /// Refuses a rule that can never apply, unless it is one of the `tolerated` ones, on whichever line.
-    fn check(&self, path: &Path, tolerated: &[PolicyError]) -> Result<(), Failure> {
-        let new = self.dead_rules.iter().find(|rule| !tolerated.iter().any(|known| known.message == rule.message));
-        new.map_or(Ok(()), |rule| Err(wrong_policy(path, &self.text, rule)))
-    }
+fn read_policy(path: &Path) -> Result<Policy, Failure> {
+    let bytes = input::bytes(path, input::FILE_BYTES_MAX).map_err(unreadable)?;
+    let text = input::Text::new(path.display(), &bytes[..]).whole();
+    let text = text.or_else(|error| policy_despite_encoding(&bytes).ok_or_else(|| failure(USAGE, error, "")))?;
+    Policy::read(&text).map_err(|error| wrong_policy(path, &text, &error))
 }
 
 /// The line is not quoted, because it may hold the salt.
@@ -141,7 +124,7 @@ fn wrong_policy(path: &Path, text: &str, error: &PolicyError) -> Failure {
 /// The text of a policy, if the bytes that are not UTF-8 have no effect on it, as in comments. 0.1.0 accepted such files.
 fn policy_despite_encoding(bytes: &[u8]) -> Option<String> {
     let text = String::from_utf8_lossy(bytes).into_owned();
-    let read = |text: &str| Policy::read_with_dead_rules(text).ok();
+    let read = |text: &str| Policy::read(text).ok();
     (read(&text)? == read(&text.replace(char::REPLACEMENT_CHARACTER, "???"))?).then_some(text)
 }
 

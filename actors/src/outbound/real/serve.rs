@@ -6,14 +6,14 @@ use super::permits::Permits;
 use super::proxy::Connector;
 use super::vault::Vault;
 use super::write_timeout::WriteTimeout;
-use super::{PolicyFile, admission, failure, headers, now};
+use super::{admission, failure, headers, now, read_policy};
 use client::cli::{Failure, USAGE};
 use contract::NodeId;
 use hyper::header::{CONNECTION, HeaderValue};
 use hyper::server::conn::http1;
 use hyper::service::service_fn;
 use hyper_util::rt::{TokioIo, TokioTimer};
-use outbound::policy::{Policy, PolicyError};
+use outbound::policy::Policy;
 use std::convert::Infallible;
 use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
@@ -70,10 +70,7 @@ pub(super) fn run(args: &Arguments, catalog: &Catalog) -> Result<ExitCode, Failu
     stormproof_node::node::log::start(args.log_format).map_err(|error| failure(USAGE, error, ""))?;
     let ended = |status: ExitStatus| failure(status.code(), status, "");
     let unable = |why: String| ended(ExitStatus::CouldNotStart(why));
-    // Earlier releases ran with rules that can never apply, and an upgrade must not keep the gateway down.
-    let PolicyFile { policy, dead_rules, .. } = load(&args.policy, args.listen)?;
-    warn_of(&dead_rules, &args.policy);
-    let policy = watch::Sender::new(Arc::new(policy));
+    let policy = watch::Sender::new(Arc::new(load(&args.policy, args.listen)?));
     let permits = Arc::new(Permits::default());
     let runtime = tokio::runtime::Runtime::new().map_err(|error| unable(error.to_string()))?;
     let listener = runtime.block_on(TcpListener::bind(args.listen));
@@ -86,7 +83,7 @@ pub(super) fn run(args: &Arguments, catalog: &Catalog) -> Result<ExitCode, Failu
     let gateway = gateway.map_err(|error| unable(format!("{error}: install ca-certificates, or set SSL_CERT_FILE")))?;
     let nodes = Embedded::launch_nodes(cluster, &nodes, catalog).map_err(|error| ended(error.into()))?;
     nodes.record_disks();
-    let served = runtime.block_on(serve(args, listener, Arc::new(gateway), &policy, dead_rules, &nodes));
+    let served = runtime.block_on(serve(args, listener, Arc::new(gateway), &policy, &nodes));
     served.map_err(|error| unable(error.to_string()))?;
     // Requests that are still open report their outcomes as they are dropped.
     drop(runtime);
@@ -98,11 +95,11 @@ pub(super) fn run(args: &Arguments, catalog: &Catalog) -> Result<ExitCode, Failu
     }
 }
 
-fn load(path: &Path, listen: SocketAddr) -> Result<PolicyFile, Failure> {
-    let file = PolicyFile::read(path)?;
-    admission::check_listener(&file.policy, listen)
+fn load(path: &Path, listen: SocketAddr) -> Result<Policy, Failure> {
+    let policy = read_policy(path)?;
+    admission::check_listener(&policy, listen)
         .map_err(|why| failure(USAGE, format!("{}: {why}", path.display()), ""))?;
-    for rules in file.policy.destinations.values() {
+    for rules in policy.destinations.values() {
         if let Some(name) = &rules.key_env
             && headers::own_key(name).is_none()
         {
@@ -110,13 +107,7 @@ fn load(path: &Path, listen: SocketAddr) -> Result<PolicyFile, Failure> {
             return Err(failure(USAGE, format!("{}: {why}", path.display()), ""));
         }
     }
-    Ok(file)
-}
-
-fn warn_of(dead_rules: &[PolicyError], path: &Path) {
-    for PolicyError { line, message } in dead_rules {
-        tracing::warn!("{}:{line}: {message}; the gateway runs, but do not rely on this rule", path.display());
-    }
+    Ok(policy)
 }
 
 /// The cluster, with the gateway attached to its boundary, and the nodes to run.
@@ -155,7 +146,6 @@ async fn serve(
     listener: TcpListener,
     gateway: Arc<Gateway>,
     policy: &watch::Sender<Arc<Policy>>,
-    mut dead_rules: Vec<PolicyError>,
     nodes: &Embedded,
 ) -> std::io::Result<()> {
     let mut terminate = signal(SignalKind::terminate())?;
@@ -186,7 +176,7 @@ async fn serve(
                 if slots.available_permits() == 0 {
                     tracing::warn!("all connections are in use, so further clients wait: raise --connections");
                 }
-                let error = reload(args, policy, &mut dead_rules).err().map(|failure| failure.error);
+                let error = reload(args, policy).err().map(|failure| failure.error);
                 if let Some(why) = &error && error != last_error {
                     tracing::error!("version {} of the policy stays in force: {why}", policy.borrow().version);
                 }
@@ -216,27 +206,18 @@ async fn accept(listener: &TcpListener, slots: &Arc<Semaphore>) -> std::io::Resu
 }
 
 /// Evidence names a policy by its version, so a change counts only if the version has risen.
-/// A change may keep the `dead_rules` of the policy in force, but must not add any.
-fn reload(
-    args: &Arguments,
-    policy: &watch::Sender<Arc<Policy>>,
-    dead_rules: &mut Vec<PolicyError>,
-) -> Result<(), Failure> {
+fn reload(args: &Arguments, policy: &watch::Sender<Arc<Policy>>) -> Result<(), Failure> {
     let path = &args.policy;
     // A file that is still being written may lack its budgets.
     let age = path.metadata().and_then(|file| file.modified()).ok().and_then(|modified| modified.elapsed().ok());
     if age.is_some_and(|age| age < RELOAD_EVERY) {
         return Ok(());
     }
-    let file = load(path, args.listen)?;
-    file.check(path, dead_rules)?;
-    let read = file.policy;
+    let read = load(path, args.listen)?;
     let current = Arc::clone(&policy.borrow());
     if read.version > current.version {
         tracing::info!("version {} of the policy is in force", read.version);
         policy.send_replace(Arc::new(read));
-        *dead_rules = file.dead_rules;
-        warn_of(dead_rules, path);
     } else if read != *current {
         return Err(failure(USAGE, format!("{} has changed: raise its version", path.display()), ""));
     }

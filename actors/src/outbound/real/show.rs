@@ -1,7 +1,7 @@
 //! `stormproof outbound show`: one transmission as the ledger has it, and whether a file is its payload.
 
 use super::summary::{Transmission, currency, money, removed, uninspected};
-use super::{Ledger, PolicyFile, failure, history, read, vault};
+use super::{Ledger, failure, history, read, read_policy, vault};
 use client::cli::{Common, Failure, USAGE};
 use component::date::iso;
 use edge_protocol::message::Fetch;
@@ -78,7 +78,7 @@ pub(super) async fn run(args: &Arguments, catalog: &node::Catalog) -> Result<Exi
 
 fn matches(declared: &Declaration, payload: &Path, args: &Arguments, catalog: &node::Catalog) -> Result<bool, Failure> {
     let payload = &read(payload)?;
-    let Some(PolicyFile { policy, .. }) = args.policy.as_deref().map(PolicyFile::read).transpose()? else {
+    let Some(policy) = args.policy.as_deref().map(read_policy).transpose()? else {
         return Ok(blake3::hash(payload) == declared.hash);
     };
     if policy.version != declared.policy {
