@@ -106,8 +106,8 @@ fn a_workspace_names_bad_lines_and_unknown_members() {
     assert_says(&append(r#"{"domain":"tx","key":7,"payload":1}"#, 2), "line 3: invalid type: integer `7`");
     assert_says(&append(&EVENT.replace("Zoë", &"a".repeat(1 << 20)), 2), "line 3: an event takes at most");
     assert_says(&append(&EVENT.repeat(5_000), 2), "line 4098: a batch has 1 to 4096 events");
+    assert_says(&append(r#"{"domain":"tx","Key":"a","payload":1}"#, 2), "line 3: the member \"Key\" cannot be stored");
     assert_eq!(setup.check(&["workspace", "log", "w"], 0), "");
-    assert_says(&append(r#"{"domain":"tx","Key":"a","payload":1}"#, 0), "line 3: the member \"Key\" is not stored");
     let torn = EVENT.repeat(5_000) + "{";
     assert_says(&run(&setup, "workspace append w --batches", torn.as_bytes(), 2), "before line 5001 are appended");
 }

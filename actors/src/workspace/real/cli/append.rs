@@ -6,13 +6,13 @@ use ::workspace::Error;
 use ::workspace::ledger::line::{self, BATCH_BYTES_MAX, BATCH_EVENTS_MAX};
 use ::workspace::ledger::{NewEvent, Unfit};
 use clap::Args;
+use client::cli::USAGE;
 use client::cli::stop::{Stop, StopFlag, on_stop_signal, spawn_without_stop_signals};
-use client::cli::{USAGE, warn};
 use serde::Deserialize;
 use serde::de::IgnoredAny;
 use serde_json::json;
 use serde_json::value::RawValue;
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::fmt::Display;
 use std::process::ExitCode;
 use std::sync::mpsc::{self, SyncSender};
@@ -22,8 +22,6 @@ use textio::{input, output};
 
 /// The members that are stored, and those of `log --json` and the ledger's file, which are assigned again.
 const KNOWN_MEMBERS: [&str; 7] = ["domain", "key", "payload", "eventId", "at", "batch", "crc"];
-/// The number of different unknown members that are reported.
-const WARNINGS_MAX: usize = 20;
 /// With `--batches`, an event waits at most this long for others to join its batch.
 const LINGER: Duration = Duration::from_millis(100);
 /// The number of events that are read ahead.
@@ -128,7 +126,7 @@ impl Stopped {
 impl Appender<'_> {
     fn append_whole_input(&mut self) -> Result<(), Failure> {
         let unreadable = |error| Failure::Input(Stop::Unreadable(error));
-        for parsed in events(FILE_BYTES_MAX as u64, self.args.common.how.json) {
+        for parsed in events(FILE_BYTES_MAX as u64) {
             let parsed = parsed.map_err(unreadable)?;
             if !self.has_room(&parsed, BATCH_BYTES_MAX) {
                 return Err(unreadable(in_line(parsed.line, format!("{}; pass --batches", Unfit::Batch))));
@@ -143,7 +141,7 @@ impl Appender<'_> {
         let (sender, input) = mpsc::sync_channel(READ_AHEAD);
         let signal = StopFlag::default();
         signal.watch();
-        read_in_background(sender, self.args.common.how.json);
+        read_in_background(sender);
         let mut due = Instant::now();
         loop {
             let next = match self.batch.is_empty() {
@@ -191,11 +189,11 @@ impl Appender<'_> {
     }
 }
 
-fn read_in_background(sender: SyncSender<Next>, json: bool) {
+fn read_in_background(sender: SyncSender<Next>) {
     let interrupter = sender.clone();
     on_stop_signal(move |stop| _ = interrupter.send(Err(stop)));
     spawn_without_stop_signals(move || {
-        let events = events(u64::MAX, json).map(|parsed| parsed.map(Some).map_err(Stop::Unreadable));
+        let events = events(u64::MAX).map(|parsed| parsed.map(Some).map_err(Stop::Unreadable));
         for next in events.chain([Ok(None)]) {
             let has_failed = next.is_err();
             if sender.send(next).is_err() || has_failed {
@@ -205,27 +203,22 @@ fn read_in_background(sender: SyncSender<Next>, json: bool) {
     });
 }
 
-/// The events on standard input. With `json`, warnings are JSON.
-fn events(bytes_max: u64, json: bool) -> impl Iterator<Item = Result<Parsed, input::Error>> {
-    let mut reported = BTreeSet::new();
-    Text::stdin().line_bytes_max(BATCH_BYTES_MAX).bytes_max(bytes_max).lines().map(move |line| {
+/// The events on standard input.
+fn events(bytes_max: u64) -> impl Iterator<Item = Result<Parsed, input::Error>> {
+    Text::stdin().line_bytes_max(BATCH_BYTES_MAX).bytes_max(bytes_max).lines().map(|line| {
         let line = line?;
-        report_unknown_members(&line, &mut reported, json);
+        refuse_unknown_members(&line)?;
         let event = parse(&line)?;
         let bytes = size(&event).map_err(|unfit| in_line(line.number, unfit))?;
         Ok(Parsed { line: line.number, event, bytes })
     })
 }
 
-/// Only warns, because 0.1.0 accepted such lines.
-fn report_unknown_members(line: &Line, reported: &mut BTreeSet<String>, json: bool) {
+fn refuse_unknown_members(line: &Line) -> Result<(), input::Error> {
     let members: BTreeMap<String, IgnoredAny> = serde_json::from_str(&line.text).unwrap_or_default();
-    for name in members.keys().filter(|name| !KNOWN_MEMBERS.contains(&name.as_str())) {
-        if reported.len() < WARNINGS_MAX && reported.insert(name.clone()) {
-            let problem = format!("the member {name:?} is not stored; use `domain`, `key` and `payload`");
-            warn(in_line(line.number, problem), json);
-        }
-    }
+    let Some(name) = members.keys().find(|name| !KNOWN_MEMBERS.contains(&name.as_str())) else { return Ok(()) };
+    let remedy = "an event has only `domain`, `key` and `payload`, so correct its name or move it into the payload";
+    Err(in_line(line.number, format!("the member {name:?} cannot be stored; {remedy}")))
 }
 
 fn parse(line: &Line) -> Result<NewEvent, input::Error> {
