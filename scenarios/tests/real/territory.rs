@@ -8,7 +8,7 @@ use std::sync::LazyLock;
 use std::time::{Duration, Instant};
 use stormproof_systems::rls::real::blocking::Log;
 use stormproof_systems::territory;
-use stormproof_systems::territory::real::{Edge, table};
+use stormproof_systems::territory::real::{Edge, Graph, table};
 use territory::decay::Rounding;
 use territory::entry::Entry;
 use territory::event::{Event, Outage};
@@ -256,6 +256,17 @@ fn commands_take_and_print_names_after_a_restore() {
     assert!(territory("query AVAL").starts_with("AVAL -> 007\t"));
     assert!(territory("query").contains("AVAL (2)"));
     setup.check(&["rcs", "delete", "vertex-names/0000000000"], 5);
+
+    tokio::runtime::Builder::new_current_thread().enable_all().build().unwrap().block_on(async {
+        let graph = Graph::new(&territory::real::Cluster::read(setup.folder.join("cluster.toml")).unwrap()).unwrap();
+        let edge = |name| Edge { from: 7, to: table::vertex(name), weight: 900 };
+        graph.change(&[edge("AVAL").into()]).await.unwrap();
+        let unnamed = edge("a later name");
+        let changed = graph.change(&[unnamed.into()]).await;
+        for written in [changed, graph.import(vec![unnamed], drop).await, graph.grow(unnamed).await.map(drop)] {
+            assert!(written.unwrap_err().to_string().contains("reserved for names"));
+        }
+    });
 }
 
 /// Imports the connectome of a larva.

@@ -23,7 +23,11 @@ impl Graph {
     ///
     /// # Errors
     /// See [`Error`]. Some of the edges are there.
-    pub async fn import(&self, edges: Vec<Edge>, mut progress: impl FnMut(Loaded)) -> Result<(), Error> {
+    pub async fn import(&self, edges: Vec<Edge>, progress: impl FnMut(Loaded)) -> Result<(), Error> {
+        self.for_edges(&edges, |edge| [edge.from, edge.to]).await?.load(edges, progress).await
+    }
+
+    pub(super) async fn load(&self, edges: Vec<Edge>, mut progress: impl FnMut(Loaded)) -> Result<(), Error> {
         let subgraphs = self.subgraphs().await?;
         let of = edges.len();
         let (done, mut imported) = mpsc::unbounded_channel();

@@ -152,10 +152,11 @@ impl Graph {
                 "a change has at most {EDITS_MAX} edits: make several, or import them"
             )));
         }
+        let graph = self.for_edges(edits, |edit| [edit.from, edit.to]).await?;
         let changes = by_subgraph(edits.iter().copied(), self.subgraphs().await?);
         for (made, (subgraph, edits)) in changes.into_iter().enumerate() {
             let since = self.version(subgraph).await.map_err(|it| if made > 0 { it.after_sending() } else { it })?;
-            self.send(subgraph, since, edits).await?.ok_or_else(too_long)?;
+            graph.send(subgraph, since, edits).await?.ok_or_else(too_long)?;
         }
         Ok(())
     }
@@ -206,7 +207,7 @@ impl Graph {
     /// # Errors
     /// See [`Error`]. After [`Error::Unknown`], it may grow later.
     pub async fn grow(&self, edge: Edge) -> Result<Result<(), Reason>, Error> {
-        self.grow_once(edge, &mut None).await
+        self.for_edges(&[edge], |edge| [edge.from, edge.to]).await?.grow_once(edge, &mut None).await
     }
 
     /// Like [`Graph::grow`]. `sent` gets the request's id and version, and repeats that request if it has them already.

@@ -13,6 +13,7 @@ use protocol::Backend;
 pub(crate) use protocol::confirm;
 pub(crate) use rules::NAMED;
 use rules::Purpose;
+use std::borrow::Cow;
 use std::collections::{BTreeMap, BTreeSet};
 use territory::directory::Directory;
 
@@ -53,6 +54,15 @@ impl Names {
 }
 
 impl Graph {
+    /// The graph for a write to these edges, unless one of their `ends` has a number that is reserved for a future name.
+    pub(super) async fn for_edges<T>(&self, edges: &[T], ends: fn(&T) -> [u32; 2]) -> Result<Cow<'_, Graph>, Error> {
+        let high = BTreeSet::from_iter(edges.iter().flat_map(ends).filter(|vertex| *vertex >= NAMED));
+        if high.is_empty() {
+            return Ok(Cow::Borrowed(self));
+        }
+        Ok(Cow::Owned(Graph { names: protocol::require_names(self, high).await?, ..self.clone() }))
+    }
+
     /// Like [`Graph::import`], for named vertices. It can be repeated too, and run beside other imports.
     ///
     /// # Errors
@@ -68,7 +78,7 @@ impl Graph {
         }
         // In this order, each change touches few of a host's pages.
         edges.sort_unstable_by_key(Edge::ends);
-        let imported = Graph { names: assigned.end, ..self.clone() }.import(edges, progress).await;
+        let imported = Graph { names: assigned.end, ..self.clone() }.load(edges, progress).await;
         imported.and(assigned.settle(self, &names, Purpose::Import).await)
     }
 

@@ -1,7 +1,7 @@
 //! Reads and stores names, against a cluster or against the model of the tests.
 
 use super::index;
-use super::rules::{Plan, Purpose, Rules, Undecided};
+use super::rules::{NAMED, Plan, Purpose, Rules, Undecided};
 use crate::consensus::real::{Keys, Row, Transaction};
 use crate::territory::real::Error;
 use std::collections::BTreeSet;
@@ -69,6 +69,19 @@ pub(super) async fn directory_of(backend: &impl Backend, vertices: &[u32]) -> Re
         known = index::read(backend, &tokens).await?;
     }
     if numerals.iter().any(|numeral| known.vertex(numeral).is_some()) { directory(backend).await } else { Ok(known) }
+}
+
+/// Refuses a high number that has no name, because a later name could get it too. Returns the names that this relies on.
+pub(super) async fn require_names(backend: &impl Backend, vertices: BTreeSet<u32>) -> Result<End, Error> {
+    let directory = index::read(backend, &vertices).await?;
+    // 0.1.0 stored no names, and its vertices must stay within reach.
+    match vertices.iter().find(|vertex| directory.name(**vertex).is_none() && !directory.is_legacy()) {
+        None => Ok(directory.end()),
+        Some(vertex) => Err(Error::Invalid(format!(
+            "vertex {vertex} has no name, and numbers from {NAMED} on are reserved for names: use a lower number, or \
+             `import_named` and `grow_named`"
+        ))),
+    }
 }
 
 /// Makes a decision about `names` on the current directory, after a scan if it needs one.
