@@ -5,7 +5,8 @@ use crate::segment::merkle::Hash;
 use contract::Blob;
 use serde::{Deserialize, Serialize};
 
-/// A request to the archive. Send it through a [`Pager`](crate::paging::Pager) if the reply may exceed 1 MiB.
+/// A request to the archive. Send it through a [`Pager`](crate::paging::Pager), whose pages may exceed 1 MiB and say which
+/// records are doubtful.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Read {
     /// The commit that has written a record, if the record is still there.

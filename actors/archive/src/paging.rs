@@ -5,7 +5,7 @@
 
 use crate::message::{Read, Shown, What};
 use crate::segment::merkle::Hash;
-use crate::store::{Bounded, Bounds, Store, StoreError};
+use crate::store::{Bounded, Bounds, Doubts, Store, StoreError};
 use contract::Disk;
 use serde::{Deserialize, Serialize};
 
@@ -21,7 +21,7 @@ pub struct Fetch {
     after: u64,
     resume: Option<Part>,
 }
-component::request!(Fetch => Fetched = "archive.fetch/1");
+component::request!(Fetch => Fetched = "archive.fetch/2");
 
 /// The reply to [`Fetch`], for [`Pager::push`].
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -42,6 +42,11 @@ pub struct Page {
     pub more_after: Option<u64>,
     /// See [`Store::last_gap`].
     pub last_gap: u64,
+    /// What applies to any of the messages that it covers.
+    pub doubts: Doubts,
+    /// Whether the account awaits repair, so that its records may be outdated or deleted. For a read of the stream or of a
+    /// proof, whether any account does.
+    pub is_out_of_step: bool,
 }
 
 /// A position in a long item.
@@ -99,7 +104,7 @@ pub(crate) fn fetch(
     disk: &mut Disk<'_>,
 ) -> Result<Fetched, StoreError> {
     let bounds = Bounds { after: request.after, bytes_max: limit.saturating_sub(REPLY_OVERHEAD), as_stored: true };
-    let Bounded { mut shown, more_after } = store.read_within(&request.read, bounds, disk)?;
+    let Bounded { mut shown, more_after, doubts } = store.read_within(&request.read, bounds, disk)?;
     merge_excess(&mut shown.missing);
     let item = first_item(&shown.what);
     let room = room(&shown.what, bounds);
@@ -112,13 +117,18 @@ pub(crate) fn fetch(
         replace_item(&mut shown.what, bytes);
         part = Some(Part { hash, len, offset });
     }
-    Ok(Fetched { page: Page { shown, after: request.after, more_after, last_gap: store.last_gap() }, part })
+    let is_out_of_step = match &request.read {
+        Read::Record { did, .. } | Read::Account { did } => store.awaits_repair(did, disk)?,
+        Read::Stream { .. } | Read::Proof { .. } => store.out_of_step().next().is_some(),
+    };
+    let page = Page { shown, after: request.after, more_after, last_gap: store.last_gap(), doubts, is_out_of_step };
+    Ok(Fetched { page, part })
 }
 
 /// Answers a [`Read`] in one reply, and reports what does not fit as missing.
 pub(crate) fn read(store: &mut Store, read: &Read, limit: usize, disk: &mut Disk<'_>) -> Result<Shown, StoreError> {
     let bounds = Bounds { after: 0, bytes_max: limit.saturating_sub(REPLY_OVERHEAD), as_stored: false };
-    let Bounded { mut shown, mut more_after } = store.read_within(read, bounds, disk)?;
+    let Bounded { mut shown, mut more_after, .. } = store.read_within(read, bounds, disk)?;
     let (after, last, nothing) = match *read {
         Read::Stream { after, count } => (after, store.end_of(after, count), What::Messages(Vec::new())),
         Read::Record { .. } => (0, store.last(), What::Message(None)),

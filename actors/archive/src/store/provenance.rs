@@ -33,7 +33,7 @@ struct Hole {
 }
 
 /// Why a reader cannot rely on a message.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Doubts {
     /// Nobody has checked its signature.
     pub is_unverified: bool,
@@ -73,6 +73,15 @@ impl Store {
         Doubts {
             is_unverified: self.unverified().is_some_and(|unverified| unverified.contains(&seq)),
             precedes_gap: seq <= self.open_gap(),
+        }
+    }
+
+    /// Why a reader cannot rely on one or more of these messages.
+    pub(crate) fn doubts_among(&self, seqs: RangeInclusive<u64>) -> Doubts {
+        let first_unverified = self.unverified().map_or(0, |unverified| *unverified.start()).max(*seqs.start());
+        Doubts {
+            is_unverified: seqs.contains(&first_unverified) && self.doubts(first_unverified).is_unverified,
+            precedes_gap: !seqs.is_empty() && self.doubts(*seqs.start()).precedes_gap,
         }
     }
 

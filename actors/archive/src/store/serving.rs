@@ -1,7 +1,7 @@
 //! Serves reads: only visible records, and whole clusters as they are stored wherever nothing in them is hidden.
 
 use super::window::visible;
-use super::{Cache, PAGE, Recompressed, Store, StoreError};
+use super::{Cache, Doubts, PAGE, Recompressed, Store, StoreError};
 use crate::message::{Packed, Proven, Read, Shown, What};
 use crate::planted::{Defect, Planted};
 use crate::rules;
@@ -50,6 +50,7 @@ pub(crate) struct Bounded {
     pub shown: Shown,
     /// The number after which the reply continues, if it does.
     pub more_after: Option<u64>,
+    pub doubts: Doubts,
 }
 
 /// The bytes left in a page. Its first item always fits.
@@ -83,15 +84,18 @@ impl Store {
         disk: &mut Disk<'_>,
     ) -> Result<Bounded, StoreError> {
         let mut more_after = None;
+        let mut doubts = Doubts::default();
         let (what, missing) = match request {
             Read::Record { did, path } => {
                 let (message, missing) = self.record(did, path, disk)?;
+                doubts = message.as_ref().map_or(doubts, |(seq, _)| self.doubts(*seq));
                 (What::Message(message.map(|(_, bytes)| bytes)), missing)
             }
             Read::Stream { after, count } => {
                 let end = self.end_of(*after, *count);
                 let after = bounds.after.max(*after);
                 let page = self.page(after, end.saturating_sub(after) as u32, bounds.bytes_max, disk)?;
+                doubts = self.doubts_among(after.saturating_add(1)..=page.last);
                 more_after = (page.last < end).then_some(page.last);
                 let messages = page.messages.into_iter().map(|message| (message.seq, message.bytes.into()));
                 (What::Messages(messages.collect()), page.missing)
@@ -100,10 +104,11 @@ impl Store {
             Read::Account { did } => return self.account(did, bounds, disk),
             Read::Proof { seq } => {
                 let (proof, missing) = self.proof(*seq, disk)?;
+                doubts = self.doubts_among(*seq..=*seq);
                 (What::Proof(proof), missing)
             }
         };
-        Ok(Bounded { shown: Shown { as_of: self.last(), what, missing }, more_after })
+        Ok(Bounded { shown: Shown { as_of: self.last(), what, missing }, more_after, doubts })
     }
 
     /// The last existing number that a read of the stream covers.
@@ -283,7 +288,12 @@ impl Store {
         }
         // Readers get the latest message first.
         open.reverse();
-        Ok(Bounded { shown: Shown { as_of: self.last(), what: What::Packed(packed, open), missing }, more_after })
+        let doubts = self.doubts_among(bounds.after.saturating_add(1)..=more_after.unwrap_or(self.last()));
+        Ok(Bounded {
+            shown: Shown { as_of: self.last(), what: What::Packed(packed, open), missing },
+            more_after,
+            doubts,
+        })
     }
 
     /// A proof shows the whole message, so there is none once something in it is hidden. Nor is there one for a

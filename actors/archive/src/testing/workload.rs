@@ -6,6 +6,7 @@ use crate::message::{Packed, Read, Shown, What};
 use crate::paging::{Fetch, Page, Pager};
 use crate::rules;
 use crate::segment::{Dictionary, Subject, Unpacker};
+use crate::store::Doubts;
 use atproto::wire::Frame;
 use component::{Ctx, Reply, Service, To};
 use contract::calls::Retry;
@@ -56,7 +57,12 @@ impl Service for Reader {
 
     fn hear(&mut self, Reply { question, answer, .. }: Reply<Read>, ctx: &mut Ctx<'_, Self>) -> Result<(), Halt> {
         let Some(shown) = answer else { unreachable!("readers never give up") };
-        self.report(question, Page { shown, after: 0, more_after: None, last_gap: 0 }, ctx)
+        let doubts = Doubts::default();
+        self.report(
+            question,
+            Page { shown, after: 0, more_after: None, last_gap: 0, doubts, is_out_of_step: false },
+            ctx,
+        )
     }
 }
 

@@ -72,3 +72,26 @@ fn a_long_answer_comes_in_parts_and_stops_at_a_deletion() {
     let reply = Alone::<Node>::boot(config, disk).unwrap().ask(pager.request(), disk).unwrap().unwrap();
     assert_eq!(pager.push(reply).unwrap().shown.what, What::Message(None));
 }
+
+#[test]
+fn a_page_says_which_records_are_doubtful() {
+    let (mut stream, mut archive) = (Stream::new(), Archive::open(FakeDisk::default()));
+    for did in [DIDS[0], DIDS[1], DIDS[0], DIDS[2], DIDS[0]] {
+        stream.commit(did, &[(PATH, Some(&stream.messages.len().to_string()))]);
+    }
+    archive.store.check_chains();
+    archive.take(&stream.messages[..2]);
+    archive.store.begin_input(4, &mut Disk::new(&mut archive.disk)).unwrap();
+    archive.take(&stream.messages[3..]);
+    let disk = &mut Disk::new(&mut archive.disk);
+    let mut node = Alone::<Node>::boot(Archive::node(), disk).unwrap();
+    let mut doubts = |read: Read| {
+        let mut pager = Pager::new(read);
+        let page = pager.push(node.ask(pager.request(), disk).unwrap().unwrap()).unwrap();
+        (page.doubts.precedes_gap, page.is_out_of_step)
+    };
+    let record = |did: &str| Read::Record { did: did.to_owned(), path: PATH.to_owned() };
+    assert_eq!([0, 1, 2].map(|nth| doubts(record(DIDS[nth]))), [(false, true), (true, false), (false, false)]);
+    assert_eq!(doubts(Read::Account { did: DIDS[1].to_owned() }), (true, false));
+    assert_eq!([1, 2].map(|after| doubts(Read::Stream { after, count: 9 })), [(true, true), (false, true)]);
+}
