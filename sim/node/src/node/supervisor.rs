@@ -7,7 +7,7 @@ use super::cluster::Cluster;
 use super::damage::Damage;
 use super::expiry::{Expiry, Reminder};
 use super::folder::{self, Folder, Status};
-use super::identity::{AWAIT_HELP, Interruption, Keeper};
+use super::identity::{AWAIT_HELP, Interruption, Keeper, last_run};
 use super::monitor::{MarkLogger, Monitor};
 use super::obstacles::{Obstacles, StatusFile};
 use super::oracles::Oracles;
@@ -112,6 +112,7 @@ async fn prepare(
 ) -> Result<Supervisor<'_>, StartError> {
     let described = &cluster.nodes[node];
     cluster.require_engine(node)?;
+    last_run::forget_removed(cluster);
     let folder = Folder::claim_to_start(&cluster.folder(described), &cluster.name, &described.name)?;
     let security = cluster.security(node)?;
     let listen = cluster.listen_address(described).await?;

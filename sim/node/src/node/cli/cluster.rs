@@ -275,6 +275,7 @@ fn distinct(nodes: Vec<usize>) -> impl Iterator<Item = usize> {
 
 /// Starts those that do not run, all at once: one alone may never become ready.
 fn up(cluster: &Cluster, nodes: &[&Node]) -> Result<()> {
+    last_run::forget_removed(cluster);
     let mut started = Vec::new();
     for node in nodes {
         if let Some(pid) = folder::holder(&cluster.folder(node)) {

@@ -72,6 +72,7 @@ impl<'a> Keeper<'a> {
         }
         let admitted = cookie.admit(&voters);
         admitted.map_err(|it| explain::rejection(cluster, described, it.mismatch, &it.witnesses))?;
+        last_run::refuse_empty(cluster, std::slice::from_ref(&described.name))?;
         check_size(cluster, node, &mut cookie)?;
         stored::make_stamp_durable(&path, &described.name).map_err(|error| {
             let remedy = "check the disk and its owner, and start the node again";
@@ -138,6 +139,7 @@ impl<'a> Keeper<'a> {
         let mut asked_at = None;
         let is_due = |last: Option<Instant>, every| last.is_none_or(|last| last.elapsed() > every);
         let mut warned = false;
+        let mut is_noted = false;
         loop {
             if let Err(error) = self.check_witness() {
                 return Interruption::Rejected(error);
@@ -165,6 +167,9 @@ impl<'a> Keeper<'a> {
             {
                 tracing::warn!(node = monitor.node, %error, "cannot store the node's identity, retrying");
             }
+            if renewed_at.is_some() && !is_noted {
+                is_noted = self.note_disk().await;
+            }
             if self.gate.state().missed_restore() {
                 return Interruption::MissedRestore;
             }
@@ -175,6 +180,13 @@ impl<'a> Keeper<'a> {
             monitor.announced();
             let _ = timeout(STORE_EVERY, self.gate.first_file.request.notified()).await;
         }
+    }
+
+    /// Notes outside the data directory that this node has data. Returns `false` if that must be tried again.
+    async fn note_disk(&self) -> bool {
+        let Some(path) = last_run::path(self.cluster) else { return true };
+        let (data, cookie) = (self.cluster.data.clone(), self.gate.state().cookie.clone());
+        spawn_blocking(move || last_run::add(&path, &data, &cookie)).await.unwrap_or(true)
     }
 
     /// Records a clean stop. If that fails, the folder looks as it does after a crash.

@@ -1,12 +1,14 @@
-//! A roster beside the data directory, which `cluster up` and `cluster down` keep.
+//! A roster beside the data directory, which nodes, `cluster up` and `cluster down` keep.
 //!
-//! If the whole directory is copied back by hand, its nodes agree with each other, and only this file shows the loss.
-//! It is optional, because its place may be read-only.
+//! If the whole directory is copied back by hand, or its volume is not mounted, its nodes agree with each other, and only
+//! this file shows the loss. It is optional, because its place may be read-only.
 
 use super::{explain, peers, stored};
 use crate::node::{Cluster, Node, StartError, folder};
 use contract::admission::{Cookie, Mismatch, Roster};
-use std::path::PathBuf;
+use std::fs::{File, TryLockError};
+use std::io::ErrorKind;
+use std::path::{Path, PathBuf};
 
 pub(super) fn path(cluster: &Cluster) -> Option<PathBuf> {
     let mut name = cluster.data.file_name()?.to_owned();
@@ -41,6 +43,31 @@ pub(crate) fn record(cluster: &Cluster) {
     let mut all = Cookie::new("", None, Roster::default());
     if cookies.iter().all(|cookie| !cookie.is_behind(&last) && all.meet(cookie).is_ok()) {
         let _ = folder::replace(&path, &stored::encode(&all.roster), false);
+    }
+}
+
+/// Adds the disk of a running node to the roster at `path`. Returns `false` if another node is doing so. Blocks.
+pub(super) fn add(path: &Path, data: &Path, cookie: &Cookie) -> bool {
+    let Ok(lock) = File::open(data) else { return true };
+    if matches!(lock.try_lock(), Err(TryLockError::WouldBlock)) {
+        return false;
+    }
+    let last: Roster = stored::read(path).ok().flatten().unwrap_or_default();
+    let is_known = Cookie::new(&cookie.node, None, Roster::default()).mismatch(&last).is_some();
+    if !is_known || cookie.mismatch(&last).is_some() {
+        let mut all = Cookie::new("", None, last);
+        // The node was admitted, so a roster that contradicts it is that of an earlier cluster.
+        let roster = if all.meet(cookie).is_ok() { &all.roster } else { &cookie.roster };
+        let _ = folder::replace(path, &stored::encode(roster), false);
+    }
+    true
+}
+
+/// Call this before the data directory is made. A volume that is not mounted leaves its mount point or a link behind, so
+/// a directory that is gone was removed on purpose.
+pub(crate) fn forget_removed(cluster: &Cluster) {
+    if cluster.data.symlink_metadata().is_err_and(|error| error.kind() == ErrorKind::NotFound) {
+        forget(cluster);
     }
 }
 

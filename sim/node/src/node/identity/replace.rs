@@ -2,8 +2,8 @@
 //!
 //! The stamp is written last. After an interruption, peers still reject the node, and the command can be repeated.
 
-use super::peers;
 use super::stored::{self, ROSTER, ReadError, StampFile};
+use super::{last_run, peers};
 use crate::node::backup::files::{self, At};
 use crate::node::cluster::Cluster;
 use crate::node::damage::{FINDINGS, INVENTORY};
@@ -59,7 +59,9 @@ fn new_stamp(cluster: &Cluster, node: usize) -> Result<Option<Stamp>> {
     let mut known = runtime.block_on(peers::all(cluster, node, cluster.security(node)?));
     known.extend(stored::read_cookie(&path, name));
     let blank = Cookie::new(name, None, Roster::default());
-    if known.len() == cluster.nodes.len() && known.iter().all(|peer| blank.mismatch(&peer.roster).is_none()) {
+    let is_complete = known.len() == cluster.nodes.len();
+    known.push(Cookie::new("", None, last_run::read(cluster)));
+    if is_complete && known.iter().all(|peer| blank.mismatch(&peer.roster).is_none()) {
         return Ok(None);
     }
     Ok(Some(Stamp::replacement(name, host::random_id().at(&path)?, super::now(), &known)))
