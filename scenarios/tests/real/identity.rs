@@ -159,6 +159,11 @@ fn epochs_do_not_repeat_if_a_log_node_is_wiped_after_a_restore() {
     site.cluster("up");
     append("new");
     site.0.check(&["log", "read", "--from", "2", "--epoch", epoch, "--deadline", "60"], 5);
+    site.0.expect("log tail --from 2", 5, "add --epoch");
+    let refusal = site.0.check(&["log", "read", "--from", "2"], 5);
+    let current = refusal.split_once("--epoch ").unwrap().1.split_once(';').unwrap().0;
+    site.0.expect(&format!("log read --from 2 --epoch {current}"), 0, "");
+    site.0.expect("log read --from 1", 0, "new");
 }
 
 #[test]
@@ -257,4 +262,23 @@ fn a_volume_for_the_disk_alone_serves_through_a_restore_and_the_loss_of_its_fold
     site.refused("up", "--keep-data");
     site.cluster("replace primary-0 --keep-data; up");
     site.shell(&format!("test -f {volume}/records"));
+}
+
+#[test]
+fn a_lone_node_refuses_an_empty_volume_but_starts_anew_in_a_removed_directory() {
+    let site = Site::new("lone", &["primary-0"]);
+    site.start_primary("cluster.toml", "data");
+    site.cluster("down");
+    // Under another supervisor, only the node itself notes its disk.
+    site.shell("rm data.roster");
+    let mut node = site.0.command(&["node", "--config", "cluster.toml", "--node", "primary-0"]).spawn().unwrap();
+    site.shell("timeout 60 sh -c 'until test -s data.roster; do sleep 0.1; done'");
+    node.kill().unwrap();
+    node.wait().unwrap();
+    site.shell("mv data volume; mkdir data");
+    site.0.expect("node --config cluster.toml --node primary-0", 22, "lacks the data that primary-0 had");
+    site.refused("up", "data.roster");
+    site.cluster("replace primary-0; up; down");
+    site.shell("rm -r data");
+    site.cluster("up");
 }

@@ -100,7 +100,7 @@ struct ReadArgs {
     /// The first record; by default the first one that the log still has.
     #[arg(long, value_name = "LSN")]
     from: Option<u64>,
-    /// Fails if a backup was restored since the log had this epoch, which `log status` shows.
+    /// Fails if a backup was restored since the log had this epoch, which `log status` shows. A restored log needs it.
     #[arg(long, requires = "from")]
     epoch: Option<u64>,
     /// How many records to print; by default all.
@@ -115,7 +115,7 @@ struct TailArgs {
     /// The first record; by default the next one that is appended.
     #[arg(long, value_name = "LSN")]
     from: Option<u64>,
-    /// Fails if a backup was restored since the log had this epoch, which `log status` shows.
+    /// Fails if a backup was restored since the log had this epoch, which `log status` shows. A restored log needs it.
     #[arg(long, requires = "from")]
     epoch: Option<u64>,
     #[command(flatten)]

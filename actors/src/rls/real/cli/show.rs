@@ -14,6 +14,9 @@ pub(super) async fn read(args: &ReadArgs) -> Result<ExitCode, Failure> {
     let log = args.which.connect()?;
     let status = log.status().await?;
     let from = args.from.unwrap_or(status.start).max(1);
+    if args.epoch.is_none() {
+        require_unambiguous(from, &status)?;
+    }
     let until = from.saturating_add(args.limit.unwrap_or(u64::MAX)).min(status.next);
     let mut tail = log.tail(from).since(args.epoch.unwrap_or(status.epoch));
     if args.epoch.is_some_and(|seen| is_restored(seen, status.epoch)) {
@@ -36,9 +39,31 @@ pub(super) async fn tail(args: &TailArgs) -> Result<ExitCode, Failure> {
     };
     if let Some(epoch) = args.epoch {
         tail = tail.since(epoch);
+    } else if let Some(from) = args.from {
+        // Unlike `status`, this waits until the log is open.
+        let epoch = log.epoch_since(None, None).await?;
+        if is_restored(0, epoch) {
+            require_unambiguous(from, &log.status().await?)?;
+        }
+        tail = tail.since(epoch);
     }
     while print(&tail.next().await.map_err(failure)?, &args.which.common) {}
     Ok(ExitCode::SUCCESS)
+}
+
+/// Refuses to skip records of a restored log for a reader that does not say which history it has seen.
+fn require_unambiguous(from: u64, status: &Status) -> Result<(), Failure> {
+    if from <= status.start.max(1) || !is_restored(0, status.epoch) {
+        return Ok(());
+    }
+    Err(Failure {
+        code: 5,
+        error: format!("the log was restored from a backup, so LSN {from} may have stood for another record before"),
+        remedy: format!(
+            "if you got that LSN after the restore, add --epoch {}; otherwise read from the start",
+            status.epoch
+        ),
+    })
 }
 
 /// Explains an error to a reader.
