@@ -242,6 +242,7 @@ fn what_nodes_record_is_replayed_and_judged() {
         assert!(judge(0).contains("no violation"));
         running.check(&[&["cluster", "kill"][..], &NODES].concat(), 0);
     }
+    running.expect("judge --oracles exactly_once", 6, "needs the operations of clients");
     let folder = |node| running.folder.join(format!("data/{node}/recordings"));
     let files = NODES.into_iter().flat_map(|node| folder(node).read_dir().unwrap()).map(|entry| entry.unwrap().path());
     for file in files.filter(|file| file.extension().unwrap() == "recording") {

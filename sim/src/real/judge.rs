@@ -5,6 +5,7 @@
 
 use anyhow::{Result, anyhow, bail, ensure};
 use clap::Parser;
+use contract::history::INVOKE;
 use contract::{Duration, Observed, ProcessId, Time};
 use oracles::{OracleKind, Panel, Violation};
 use runner::{Exit, Registry, Tested, is_history, judge_history, oracles_named};
@@ -82,6 +83,16 @@ fn judge(registry: &Registry, catalog: &Catalog, arguments: &Arguments) -> Resul
             reading = Reading::new(&kinds);
             violation = reading.advance(&cluster, horizon)?;
         }
+        if let Some(kind) = kinds.iter().find(|kind| violation.as_ref().is_some_and(|it| it.oracle == kind.name))
+            && !reading.has_operations
+            && !Panel::new(&[*kind]).declared_readers(INVOKE).is_empty()
+        {
+            eprintln!(
+                "inconclusive: `{}` needs the operations of clients, and none were recorded: leave it out of --oracles",
+                kind.name
+            );
+            return Ok(Exit::Vacuous);
+        }
         let judged = BTreeMap::from_iter(reading.panel.judged());
         let has_news = told.replace(reading.marks) != Some(reading.marks) || violation.is_some();
         let can_print = !has_news || tell(reading.marks, &judged, violation.as_ref(), arguments.json).is_ok();
@@ -130,6 +141,8 @@ struct Reading {
     /// The last fact of each process.
     last: BTreeMap<u32, Observed>,
     marks: u64,
+    /// Whether a client has reported an operation.
+    has_operations: bool,
 }
 
 /// How much of a file has been read.
@@ -141,7 +154,13 @@ struct Position {
 
 impl Reading {
     fn new(kinds: &[OracleKind]) -> Reading {
-        Reading { panel: Panel::new(kinds), files: BTreeMap::new(), last: BTreeMap::new(), marks: 0 }
+        Reading {
+            panel: Panel::new(kinds),
+            files: BTreeMap::new(),
+            last: BTreeMap::new(),
+            marks: 0,
+            has_operations: false,
+        }
     }
 
     /// Judges the facts until `horizon`.
@@ -162,6 +181,7 @@ impl Reading {
             }
         }
         marks.sort_by_key(|seen| seen.at);
+        self.has_operations |= marks.iter().any(|seen| seen.mark.kind == INVOKE);
         for seen in marks {
             let last = self.last.insert(seen.process.0, seen.clone());
             let expected = last.as_ref().map_or(1, |last| last.incarnation + 1);
