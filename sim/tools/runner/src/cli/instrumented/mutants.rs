@@ -45,6 +45,9 @@ pub struct MutantsArgs {
     #[arg(long, value_name = "TIME", default_value = "5m", value_parser = time_or_zero)]
     #[arg(help_heading = "Time limits")]
     test_time: Duration,
+    /// Lets tests with a mutant change any of your files. By default they can write only to the instrumented copy and TMPDIR.
+    #[arg(long, help_heading = "What to run")]
+    unconfined: bool,
     /// How many mutants to try at once; by default one per core.
     #[arg(long, value_parser = clap::value_parser!(u16).range(1..=1024))]
     #[arg(help_heading = "What to run")]
@@ -189,7 +192,8 @@ impl Measurement<'_> {
         session.console.note(format!("building the tests of {name} for {}", counted(open.len(), "survivor")));
         let mut pace = Pace::start();
         let mut note = |line: &str| pace.tell(session.console, || line.to_owned());
-        let suite = match Suite::build(self.project, package, self.args.test_time, self.interrupted, &mut note) {
+        let MutantsArgs { test_time, unconfined, .. } = *self.args;
+        let suite = match Suite::build(self.project, package, test_time, !unconfined, self.interrupted, &mut note) {
             _ if self.interrupted.load(Relaxed) => return Ok(()),
             Ok(suite) => suite,
             // The other crates' tests and the sweeps still count.

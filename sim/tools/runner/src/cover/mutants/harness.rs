@@ -1,6 +1,7 @@
 //! Runs a test program within limits, and reads from its output which tests fail.
 
 use super::child::{self, MEMORY_KIB_MAX, POLL};
+use super::confinement::Confinement;
 use std::collections::BTreeSet;
 use std::io::{self, Read};
 use std::process::{Child, Command, Stdio};
@@ -51,11 +52,15 @@ pub(super) struct Limits<'a> {
     pub interrupted: &'a AtomicBool,
 }
 
-pub(super) fn run(command: &mut Command, limits: &Limits<'_>) -> io::Result<Run> {
+pub(super) fn run(command: &mut Command, confinement: Option<&Confinement>, limits: &Limits<'_>) -> io::Result<Run> {
     // In a group of its own, it can be stopped together with the processes that its tests have started.
     #[cfg(unix)]
     std::os::unix::process::CommandExt::process_group(command, 0);
-    let mut program = command.stdin(Stdio::null()).stdout(Stdio::piped()).stderr(Stdio::null()).spawn()?;
+    command.stdin(Stdio::null()).stdout(Stdio::piped()).stderr(Stdio::null());
+    let mut program = match confinement {
+        Some(confinement) => confinement.spawn(command)?,
+        None => command.spawn()?,
+    };
     let printed = forward(&mut program);
     let begun = Instant::now();
     let mut output = Output::default();
@@ -150,7 +155,8 @@ mod tests {
     fn check(script: &str, exit: Exit, failed: &[&str], last: Option<&str>) {
         let time = Duration::from_secs(if exit == Exit::Late { 1 } else { 60 });
         let limits = Limits { time, stops_at_failure: false, interrupted: &AtomicBool::new(false) };
-        let Run { exit: actual, output, .. } = run(Command::new("sh").args(["-c", script]), &limits).expect("a shell");
+        let Run { exit: actual, output, .. } =
+            run(Command::new("sh").args(["-c", script]), None, &limits).expect("a shell");
         assert_eq!((actual, output.last.as_deref()), (exit, last), "{script}");
         assert_eq!(Vec::from_iter(&output.failed), failed, "{script}");
     }

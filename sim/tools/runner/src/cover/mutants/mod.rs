@@ -4,6 +4,7 @@
 //! mutants, each behind a switch, and each gets a [`trial`]. Those that survive it face their crate's own tests, the [`Suite`].
 
 mod child;
+mod confinement;
 mod harness;
 mod judgement;
 mod places;

@@ -4,6 +4,7 @@
 //! then can find one.
 
 use super::Mutant;
+use super::confinement::Confinement;
 use super::harness::{self, Exit, Limits, Run};
 use crate::cover::project::{Project, TestPrograms};
 use serde::{Deserialize, Serialize};
@@ -24,6 +25,7 @@ pub struct Suite<'a> {
     programs: Vec<Program>,
     left_out: Vec<String>,
     basis: String,
+    confinement: Option<Confinement>,
     interrupted: &'a AtomicBool,
 }
 
@@ -58,20 +60,25 @@ impl<'a> Suite<'a> {
     /// with the mutants may be replaced, so its sweeps must be over. `note` gets Cargo's progress.
     ///
     /// # Errors
-    /// If the tests cannot be built or started.
+    /// If the tests cannot be built or started, or cannot be confined although `is_confined` is set.
     pub fn build(
         project: &Project,
         package: &str,
         time: Duration,
+        is_confined: bool,
         interrupted: &'a AtomicBool,
         note: &mut dyn FnMut(&str),
     ) -> Result<Suite<'a>, String> {
         let basis = Suite::basis(project, package, time)?;
+        let confinement = is_confined.then(|| Confinement::new(project.copy())).transpose().map_err(|why| {
+            format!("cannot keep them away from your files ({why}): in a container, pass --unconfined")
+        })?;
         let TestPrograms { package, folder, programs } = project.build_tests(package, note)?;
-        let mut suite = Suite { package, folder, programs: Vec::new(), left_out: Vec::new(), basis, interrupted };
+        let mut suite =
+            Suite { package, folder, programs: Vec::new(), left_out: Vec::new(), basis, confinement, interrupted };
         for file in programs {
             let limits = Limits { time, stops_at_failure: false, interrupted };
-            let Run { exit, took, output } = run(&mut suite.command(&file, None), &limits)?;
+            let Run { exit, took, output } = suite.execute(&mut suite.command(&file, None), &limits)?;
             let name = name(&file);
             match exit {
                 Exit::Late => suite.left_out.push(format!("{name} takes too long without a mutant; raise --test-time")),
@@ -117,7 +124,7 @@ impl<'a> Suite<'a> {
             for test in &skipped {
                 command.args(["--skip", test]);
             }
-            let Run { exit, output, .. } = run(&mut command, &limits)?;
+            let Run { exit, output, .. } = self.execute(&mut command, &limits)?;
             if exit == Exit::Passed {
                 break;
             }
@@ -126,7 +133,7 @@ impl<'a> Suite<'a> {
             // A test may fail by chance, or the machine may have been busy. So the test runs again, with and without.
             let passes = |mutant| {
                 let mut command = self.command(&program.file, mutant);
-                run(command.args(&suspect), &limits).map(|run| run.exit == Exit::Passed)
+                self.execute(command.args(&suspect), &limits).map(|run| run.exit == Exit::Passed)
             };
             if !passes(Some(mutant))? && passes(None)? {
                 let program = name(&program.file);
@@ -148,10 +155,11 @@ impl<'a> Suite<'a> {
         command.envs(mutant.map(|it| (probe::MUTANT, it.number.to_string())));
         command
     }
-}
 
-fn run(command: &mut Command, limits: &Limits<'_>) -> Result<Run, String> {
-    harness::run(command, limits).map_err(|why| format!("cannot run {}: {why}", command.get_program().display()))
+    fn execute(&self, command: &mut Command, limits: &Limits<'_>) -> Result<Run, String> {
+        harness::run(command, self.confinement.as_ref(), limits)
+            .map_err(|why| format!("cannot run {}: {why}", command.get_program().display()))
+    }
 }
 
 /// The name of a test program, without the hash that Cargo appends.

@@ -57,6 +57,11 @@ impl Project {
         let programs = build::tests(&manifest, &self.folder.join("target"), &arguments, note)?;
         Ok(TestPrograms { package: name.clone(), folder, programs })
     }
+
+    /// The folder with the instrumented sources and what is built from them.
+    pub(crate) fn copy(&self) -> &std::path::Path {
+        &self.folder
+    }
 }
 
 /// The arguments that apply to the tests of a package. Features do only if the program is built from that package.
