@@ -59,8 +59,8 @@ pub(crate) struct Migration {
 impl Scenario {
     /// The version of the simulator that stored this scenario's run; the current one if it stores none.
     pub fn stamp(&self) -> Stamp {
-        // A file that is `like` another cannot have a stamp of its own.
-        let lacks_stamp = self.stores_a_run() && self.like.is_none();
+        // Only `shrink` writes signatures, and a file that is `like` another cannot have a stamp of its own.
+        let lacks_stamp = self.seed.is_some() && self.expect.signature.is_some() && self.like.is_none();
         self.options.top.behaviour.unwrap_or(if lacks_stamp { Stamp::UNSTATED } else { Stamp::CURRENT })
     }
 
@@ -125,21 +125,6 @@ impl Scenario {
         }
     }
 
-    /// Warns of a file that gets earlier defaults only because it resembles a stored run.
-    pub fn stamp_warning(&self) -> Option<String> {
-        let is_doubtful = self.options.top.behaviour.is_none() && self.expect.signature.is_none();
-        (is_doubtful && !self.migration.settings.is_empty()).then(|| {
-            format!(
-                "{} has `seed` and `expect.reached` but no `behaviour`, so it gets the defaults of earlier releases ({}): add \
-                 `behaviour = {}` to keep them, or `behaviour = {}` for the current ones",
-                self.path,
-                self.migration.settings.join(", "),
-                Stamp::UNSTATED,
-                Stamp::CURRENT
-            )
-        })
-    }
-
     /// The text of this scenario with the current stamp. It keeps the form of the `source` if it can.
     pub fn stamped_text(&self, source: &str) -> String {
         let is_migrated = !self.migration.settings.is_empty();
@@ -194,6 +179,7 @@ mod tests {
         for (keys, expected) in [
             ("", ("ext4", true, true, true)),
             ("seed = 1", ("ext4", true, true, true)),
+            ("seed = 1\nexpect.reached = ['a.b']", ("ext4", true, true, true)),
             (SHRUNK, ("posix-min", false, false, false)),
             ("behaviour = 3", ("posix-min", false, false, false)),
             ("behaviour = 4", ("ext4", false, false, false)),
@@ -228,16 +214,6 @@ mod tests {
             scenario.migrate_from(Stamp(stamp));
             let found = (scenario.profile().name(), Token::unfinished(&scenario, 1, "").stamp);
             assert_eq!(found, (profile, Stamp(next)), "{keys}, {stamp}");
-        }
-    }
-
-    #[test]
-    fn a_file_that_only_resembles_a_stored_run_is_asked_for_its_stamp() {
-        let reached = "seed = 1\nexpect.reached = ['a.b']\n";
-        let warning = with(reached).stamp_warning().unwrap();
-        assert!(warning.contains("(disk.profile = \"posix-min\", limits.backoff = false, "), "{warning}");
-        for keys in [&format!("{reached}behaviour = 3"), &format!("{reached}behaviour = 9"), SHRUNK, "seed = 1"] {
-            assert_eq!(with(keys).stamp_warning(), None, "{keys}");
         }
     }
 }

@@ -45,6 +45,6 @@ impl Scenario {
         let origin = self.shrunk_from().map_or("", |origin| &origin.path);
         let overruled = self.overruled.iter().map(|what| format!("{path} follows {origin}, which {what}"));
         let missing = self.groups.iter().flat_map(|group| &group.program).flat_map(|program| &program.missing);
-        missing.map(fallback).chain(overruled).chain(self.stamp_warning()).collect()
+        missing.map(fallback).chain(overruled).collect()
     }
 }
