@@ -1,8 +1,8 @@
-//! Reads the formats that are new in 1ecfe18, where a transcript cannot.
+//! Reads the formats that are new in 1ecfe18 and 0.2.0, where a transcript cannot.
 
 use super::libraries::{RETRY, client_of};
 use super::sandbox::Sandbox;
-use super::{FIXTURES, THIRD, TIMEOUT, files, transcript};
+use super::{FIFTH, FIXTURES, THIRD, TIMEOUT, files, transcript};
 use contract::codec;
 use edge::cursor::{Cursor, Follow, Followed};
 use host::disk_fill::SmallDisk;
@@ -47,6 +47,29 @@ fn log_entries_of_version_3_give_the_exported_graph() {
         edges.extend(own.map(|edge| format!("{},{},{}", edge.from, edge.to, edge.weight)));
     }
     assert_eq!(edges, text("graph/edges.csv").lines().skip(1).map(str::to_owned).collect());
+}
+
+/// An outage has made three edges decay, of which the lightest must stay.
+#[test]
+fn a_log_entry_of_version_4_gives_the_exported_graph() {
+    let text = |file| fs::read_to_string(format!("{FIXTURES}/{FIFTH}/graph/{file}")).unwrap();
+    let mut state = State::default();
+    for (lsn, line) in (1..).zip(text("log-0.jsonl").lines()) {
+        state.apply_entry(lsn, Entry::decode(lsn, &payload(line)).unwrap(), Planted::default());
+    }
+    let edges = state.subgraphs[&0].graph.edges().map(|edge| format!("{},{},{}", edge.from, edge.to, edge.weight));
+    assert_eq!(Vec::from_iter(edges), Vec::from_iter(text("edges.csv").lines().skip(1)));
+}
+
+/// A command that cannot read `failure.json` only does the work again, so no transcript would notice.
+#[test]
+fn a_failure_keeps_the_diagnosis_of_its_disk() {
+    let results = format!("{FIXTURES}/{FIFTH}/simulator/results");
+    let lines = fs::read_to_string(format!("{results}/results.jsonl")).unwrap();
+    let mut shrunk_run: scenario::Verdict = serde_json::from_str(lines.lines().next().unwrap()).unwrap();
+    shrunk_run.fingerprint = Some(0x32df_97ba_ee27_3cf5);
+    let folder = format!("{results}/failures/delivery_e3_acknowledged_message_lost-81d1b7b1");
+    assert!(search::sweep::Diagnosis::kept(folder.as_ref(), &shrunk_run).unwrap().needs.is_some());
 }
 
 #[test]

@@ -32,6 +32,7 @@ const FIRST: &str = "a085d81";
 const SECOND: &str = "6e590f6";
 const THIRD: &str = "1ecfe18";
 const FOURTH: &str = "0.1.2";
+const FIFTH: &str = "0.2.0";
 /// Only a failing test waits this long.
 const TIMEOUT: Duration = Duration::from_secs(90);
 
@@ -96,12 +97,14 @@ fn a_relay_opens() {
     check(FIRST, "atproto");
     check(SECOND, "atproto");
     check(FOURTH, "atproto");
+    check(FIFTH, "atproto");
 }
 
 #[test]
 fn outbound_evidence_and_budgets_open() {
     check(FIRST, "outbound");
     check(SECOND, "outbound");
+    check(FIFTH, "outbound");
 }
 
 #[test]
@@ -183,6 +186,17 @@ fn names_are_found_through_their_index() {
 #[test]
 fn prices_of_searches_and_regions_are_accepted() {
     check(FOURTH, "prices");
+}
+
+#[test]
+fn receipts_and_findings_show_damage() {
+    check(FIFTH, "edge");
+    check(FIFTH, "damage");
+}
+
+#[test]
+fn an_archive_remembers_what_it_knows_of_its_input() {
+    check(FIFTH, "archive");
 }
 
 #[test]

@@ -1,7 +1,7 @@
 //! Replays the shrunk files and tokens of an executable and of a hosted function.
 
 use super::sandbox::Sandbox;
-use super::{FIXTURES, FOURTH, THIRD, check, transcript};
+use super::{FIFTH, FIXTURES, FOURTH, THIRD, check, transcript};
 use runner::{Registry, Scenario};
 use scenario::run::Keep;
 use std::fs::{self, File};
@@ -20,6 +20,7 @@ fn shrunk_files_and_tokens_of_executables_replay() {
 #[test]
 fn shrunk_files_tokens_and_sweeps_of_an_application_open() {
     check(FOURTH, "simulator");
+    check(FIFTH, "simulator");
 }
 
 /// Stores a value without a sync, and then durably records that it has. The fixture was shrunk on exactly this code.

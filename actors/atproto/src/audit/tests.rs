@@ -4,7 +4,7 @@ use super::doubts::Cause;
 use super::events::{AccountFindings, Event, FollowEvents, Followed, HasCaughtUp, Kind, Name, Reused, microseconds};
 use super::limits::Limits;
 use super::report::Verdict;
-use super::state::{Base, Change, State};
+use super::state::{Base, Change, Row, State};
 use super::{Audit, Config, Introduction};
 use crate::identity::syntax::Tid;
 use crate::message::{Ask, Batch, Findings, Host, Hosts, Operations, Resolve, Standing, Subscribe};
@@ -543,4 +543,19 @@ fn the_log_of_another_relay_is_refused() {
         world.restart();
         world.run(1);
     }
+}
+
+#[test]
+fn the_doubts_of_0_2_0_keep_their_bytes() {
+    for (bytes, cause) in [
+        (&[10, 5, 0][..], Cause::Barred),
+        (&[10, 5, 1], Cause::Inactive),
+        (&[10, 5, 2, 3, 4], Cause::Ended { at_us: 3, date_us: 4 }),
+    ] {
+        assert!(matches!(codec::decode(bytes), Ok(Change::Doubted { account: 5, cause: read }) if read == cause));
+    }
+    let row: Row = codec::decode(&[8, 5, 1, 1, 1, 6, 1, 7, 9]).unwrap();
+    let stored =
+        "Doubt(5, Doubt { cause: Inactive, takedown: Some(Lifted { at_us: 6 }), until: Some(7), position: 9 })";
+    assert_eq!(format!("{row:?}"), stored);
 }

@@ -387,6 +387,24 @@ mod tests {
     }
 
     #[test]
+    fn the_rows_of_0_2_0_keep_their_bytes() {
+        let changes = Changes { passed: [(Stamp { time: 1, seq: 7 }, 8)].into(), forgotten: 5 };
+        let progress = Progress { seq: 7, anchor: Some(6), inherited: 4, ..Progress::default() };
+        let rows = [
+            changes.row("a"),
+            Contact::Listed.row("a"),
+            Baseline::decode(&[9]).unwrap().row("a"),
+            IsPublic(true).row("a"),
+            Server { progress, accounts: 3 }.row("a"),
+        ];
+        let stored = rows.map(|row| format!("{} {:?}", row.key.escape_ascii(), row.value));
+        assert_eq!(
+            stored,
+            ["ha [1, 2, 7, 8, 5]", "ca [3]", "ea [9]", "ba [1]", "Sa [7, 0, 0, 0, 0, 0, 0, 0, 1, 6, 4, 3]"]
+        );
+    }
+
+    #[test]
     fn a_server_of_0_1_2_has_no_anchor_and_inherits_its_numbers() {
         // Number 7 dated 1, no rollback, no held account, and 3 accounts.
         let OldServer { progress, accounts } = OldServer::decode(&[7, 2, 7, 0, 0, 0, 0, 0, 3]).unwrap();
