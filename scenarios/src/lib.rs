@@ -36,6 +36,8 @@ pub fn registry() -> Registry {
             oracles::all(),
         ]
         .concat(),
+        // The systems report for all of their oracles, and each scenario chooses among them.
+        required: Vec::new(),
         #[cfg(feature = "planted")]
         defects: planted::defects(),
         #[cfg(not(feature = "planted"))]

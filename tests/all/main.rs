@@ -4,6 +4,7 @@ mod actors;
 mod determinism;
 mod faults;
 mod isolation;
+mod mistakes;
 mod operator;
 mod oracles;
 mod shrinking;

@@ -176,6 +176,7 @@ impl Members {
         let polls = matches!(question, Ask::Watch(_));
         let poll_time = if polls { self.config.poll_patience } else { Duration::ZERO };
         open.next = ctx.now() + poll_time + self.config.retry.wait(open.attempts, ctx.random());
+        ctx.forget::<Ask>(id);
         ctx.request_with_id(id, self.config.members[open.to], question, once(open.timeout(ctx.now())));
         self.open.insert(id, open);
     }

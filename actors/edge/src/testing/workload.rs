@@ -158,6 +158,7 @@ impl Client {
         if ctx.choose("client.asks_two_edges") {
             // Whichever answers first counts; retries go only to `edge`.
             ctx.request_with_id(id, edges[other], question.clone(), self.config.retry());
+            ctx.forget::<Ingest>(id);
         }
         ctx.request_with_id(id, edges[edge], question, self.config.retry());
     }

@@ -75,16 +75,28 @@ impl<S: Service> Ctx<'_, S> {
         S::Heard: From<Reply<Q>>,
     {
         let id = self.asking.new_id();
-        self.request_with_id(id, to, request, retry);
+        let asked = self.asking.begin(id, to, request, retry, &mut self.context);
+        self.context.send(to, asked);
         id
     }
 
     /// Sends a request under an id that outlives this process, so that the receiver recognises it when it is repeated
-    /// after a restart. Replaces an open request with the same id.
+    /// after a restart. If that request is still open, its retries and its deadline begin anew.
+    ///
+    /// # Panics
+    /// If a request of this type and id is open to another receiver, because a reply could not say which one it answers.
+    /// To turn to another receiver, call [`Ctx::forget`] first.
+    #[track_caller]
     pub fn request_with_id<Q: Question>(&mut self, id: u64, to: To<Q>, request: Q, retry: Retry)
     where
         S::Heard: From<Reply<Q>>,
     {
+        assert!(
+            !self.asking.is_open_elsewhere(id, to),
+            "a request `{}` with the id {id} is still open to another receiver: give each its own id, or cancel the \
+             first with `ctx.forget`",
+            Q::ASKED
+        );
         let asked = self.asking.begin(id, to, request, retry, &mut self.context);
         self.context.send(to, asked);
     }

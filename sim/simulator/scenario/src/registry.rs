@@ -38,6 +38,8 @@ pub struct Registry {
     pub roles: Vec<Role>,
     /// The oracles that run unless a scenario names some. See also [`Registry::known_oracles`].
     pub oracles: Vec<OracleKind>,
+    /// The oracles that a scenario must not leave out if facts are reported that only they read.
+    pub required: Vec<OracleKind>,
     /// Planted defects that this build contains.
     pub defects: Vec<DefectInfo>,
     /// The file protocols of components, for `stormproof exhaust`.
@@ -49,11 +51,13 @@ pub struct Registry {
 }
 
 impl Registry {
-    /// An application's roles and oracles, together with the oracles that suit every application.
+    /// An application's roles and oracles, together with the oracles that suit every application. Its own oracles
+    /// are [`required`](Registry::required).
     pub fn of(roles: Vec<Role>, own: impl IntoIterator<Item = OracleKind>) -> Registry {
         // Of several that object to the same fact, the first is reported. General ones come last.
-        let oracles = own.into_iter().chain(oracles::all()).collect();
-        Registry { roles, oracles, ..Registry::default() }
+        let required = Vec::from_iter(own);
+        let oracles = required.iter().copied().chain(oracles::all()).collect();
+        Registry { roles, oracles, required, ..Registry::default() }
     }
 
     /// Adds a planted defect that `oracle` must catch in `scenario`, a path from the project's root. The examples in the

@@ -153,6 +153,7 @@ impl<C: Client> Driver<C> {
             true => Some(retry.first),
             false => (!self.client.fallbacks().is_empty()).then_some(retry.longest),
         };
+        ctx.forget::<C::Question>(id);
         ctx.request_with_id(id, to, question, Retry { deadline, ..retry });
     }
 

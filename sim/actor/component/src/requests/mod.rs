@@ -347,6 +347,12 @@ impl OpenRequests {
         self.remove((ReplyMessage::<Q>::PROTOCOL, id)).is_some()
     }
 
+    /// Whether a request with this id waits for another receiver than `to`.
+    pub(crate) fn is_open_elsewhere<Q: Question>(&self, id: u64, to: To<Q>) -> bool {
+        let open = self.open.get(&(ReplyMessage::<Q>::PROTOCOL, id));
+        open.is_some_and(|open| (open.to, open.child) != (to.process(), to.child()))
+    }
+
     pub(crate) fn count<Q: Question>(&self) -> usize {
         self.open.range((ReplyMessage::<Q>::PROTOCOL, 0)..=(ReplyMessage::<Q>::PROTOCOL, u64::MAX)).count()
     }

@@ -25,6 +25,8 @@ pub(crate) struct Asked {
     pub has_model: bool,
     /// The oracles that run beside those which it names, or beside the default ones.
     pub added: Vec<&'static str>,
+    /// The [required](Registry::required) oracles that do not run.
+    pub omitted: Vec<OracleKind>,
 }
 
 impl Asked {
@@ -60,6 +62,8 @@ impl Choice {
         added.retain(|kind| kinds.iter().all(|known| known.name != kind.name));
         asked.added = added.iter().map(|kind| kind.name).collect();
         kinds.extend(added);
+        let is_omitted = |required: &&OracleKind| kinds.iter().all(|kind| kind.name != required.name);
+        asked.omitted = registry.required.iter().filter(is_omitted).copied().collect();
         kinds.retain(is_on_panel);
         let limits = oracles::limits::kind();
         if kinds.iter().all(|kind| kind.name != limits.name) {

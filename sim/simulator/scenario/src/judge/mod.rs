@@ -349,8 +349,12 @@ impl Judge {
             tested.note_if_idle(finding(is_gap, ONLY_CONVERGENCE.to_owned()));
         }
         let ignored = self.kinds.iter().filter(|kind| kind.readers.is_empty());
-        for complaint in ignored.filter_map(|kind| unread::kind(&kind.name, self.has_programs)) {
+        for complaint in ignored.clone().filter_map(|kind| unread::kind(&kind.name, self.has_programs)) {
             tested.note_unread(finding(self.has_programs, complaint));
+        }
+        let reported = ignored.filter(|kind| !kind.is_from_host).map(|kind| &*kind.name);
+        for complaint in unread::omitted(&self.asked.omitted, reported) {
+            tested.note_unread(Finding::Gap(complaint));
         }
         let actions = self.work.actions().filter(|_| self.has_programs);
         for complaint in actions.filter_map(|action| unread::action(action, &self.panel.names())) {

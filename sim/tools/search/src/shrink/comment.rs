@@ -34,7 +34,9 @@ fn step(listed: &Step, taken: &[Step]) -> Vec<String> {
 pub fn stall(origin: &Scenario, is_stuck: Option<bool>) -> String {
     let longer = seconds(nanos(origin.limits.liveness).saturating_mul(STALL_FACTOR.into()));
     let Some(is_stuck) = is_stuck else {
-        return format!("Stuck or slow: a run with {longer} to converge exceeded --time or --run-limit.");
+        return format!(
+            "Stuck or slow: a run with {longer} to converge exceeded --time or --run-limit, so this is the original run."
+        );
     };
     if is_stuck {
         format!("Stuck, not slow: it also fails with {longer} to converge.")

@@ -120,10 +120,11 @@ impl<'a> Search<'a> {
         }
         // The longer run is costly, so only the result gets one, unless that turns out to be merely slow.
         self.is_stuck = self.trials.failure.is_stuck(&self.current);
-        if self.is_stuck != Some(false) {
+        if self.is_stuck == Some(true) {
             return minimal;
+        } else if self.is_stuck == Some(false) {
+            self.is_stuck = self.trials.failure.is_stuck(&start.scenario);
         }
-        self.is_stuck = self.trials.failure.is_stuck(&start.scenario);
         match self.is_stuck {
             Some(false) => return minimal,
             // The result may be only slow where the original is stuck, and would then fail even after the fix.

@@ -1,8 +1,9 @@
-//! Recognises facts that are meant for a general oracle, which does not run or does not know them by that name.
+//! Recognises facts that are meant for an oracle, which does not run or does not know them by that name.
 
 use contract::Mark;
 use contract::history::INVOKE;
 use oracles::skipped::{REGISTERS, TRANSACTIONS};
+use oracles::{OracleKind, Panel};
 
 /// The kinds of facts that show which oracle a program expects.
 const KINDS: &[(&str, &str)] = &[
@@ -40,6 +41,20 @@ pub(crate) fn kind(kind: &str, is_from_program: bool) -> Option<String> {
     let (_, oracle) = KINDS.iter().find(|(known, _)| *known == kind)?;
     (is_from_program || matches!(*oracle, "durability" | "delivery"))
         .then(|| format!("`{kind}` is not checked: add \"{oracle}\" to `expect.oracles`"))
+}
+
+/// A complaint for each of the omitted `oracles` that declares one of the `unread` kinds.
+pub(crate) fn omitted<'k>(oracles: &[OracleKind], unread: impl Iterator<Item = &'k str> + Clone) -> Vec<String> {
+    let has_facts = |oracle: &&OracleKind| {
+        let panel = Panel::new(&[**oracle]);
+        unread.clone().any(|kind| !panel.declared_readers(kind).is_empty())
+    };
+    let complaint = |OracleKind { name, .. }: &OracleKind| {
+        format!(
+            "the facts of the oracle `{name}` are reported, but it does not run: add \"{name}\" to `expect.oracles`"
+        )
+    };
+    oracles.iter().filter(has_facts).map(complaint).collect()
 }
 
 /// The complaint about a program's action, unless one of the `running` oracles checks it.
