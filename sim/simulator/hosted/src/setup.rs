@@ -18,6 +18,9 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::ffi::CString;
 use std::sync::Arc;
 
+/// With this program, a test template asks for a time without faults. Faults never pause, so it waits for their end.
+const STOP_FAULTS: (&str, &str) = (".stop-faults", "#!/bin/sh\nread line < /dev/healed\nexit 0\n");
+
 /// The main function of a process.
 pub(crate) type Entry = fn(&Setup) -> Result<(), String>;
 
@@ -238,6 +241,13 @@ impl Setup {
             self.args.push(c_string(&self.fill(arg)?)?);
         }
         let mut env = self.usual_env();
+        if self.application().is_some_and(|it| it.test_template.is_some())
+            && self.container().is_none_or(|it| it.has_shell)
+        {
+            let (path, script) = STOP_FAULTS;
+            env.insert("ANTITHESIS_STOP_FAULTS".to_owned(), format!("/{path}"));
+            self.files.insert(path.to_owned(), script.as_bytes().into());
+        }
         for (name, value) in &program.env {
             env.insert(name.clone(), self.fill(value)?);
         }

@@ -229,3 +229,23 @@ fn an_editable_install_outside_the_project_is_mounted() {
         );
     project.expect(Exit::Passed, RUN);
 }
+
+#[test]
+fn a_test_template_is_found_in_its_image_whose_node_is_spared() {
+    let Some(project) = project(
+        "fault = [{ kind = 'power_loss', at = '1s', scope = 'all' }]
+        program.db = { image = './root', command = 'sleep 999' }
+        [program.tests]
+        image = './root'
+        command = 'echo {\\\"antithesis_setup\\\":{}} >> $ANTITHESIS_OUTPUT_DIR/sdk.jsonl; sleep 999'
+        test_template = '/opt/antithesis/test/v1'",
+    ) else {
+        return;
+    };
+    project.says(Exit::Infrastructure, RUN, &["tests-0 has no test template in /opt/antithesis/test/v1"]);
+    let project = project
+        .with("root/srv/drive", "#!/bin/sh\nsleep 3; $ANTITHESIS_STOP_FAULTS 1 && touch /srv/done")
+        .with("root/opt/antithesis/test/v1/main/finally_check.sh", "test ! -e /srv/done");
+    shell(&project, "ln -s /srv/drive root/opt/antithesis/test/v1/main/singleton_driver_drive");
+    project.says(Exit::Violated, RUN, &["`finally_check.sh` fails"]);
+}

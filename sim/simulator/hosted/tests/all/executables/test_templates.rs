@@ -129,3 +129,10 @@ fn wrong_templates_are_refused() {
     }
     template("", &[("serial_driver_a.go", "package main")]).says(Exit::Infrastructure, SWEEP, &["has no `#!` line"]);
 }
+
+#[test]
+fn a_driver_that_asks_for_a_quiet_period_gets_one() {
+    let script = "\"$ANTITHESIS_STOP_FAULTS\" 10 && timeout 1 cat /dev/healed";
+    let more = format!("{CRASHES}\nprogram.db.command = 'sleep infinity'");
+    template(&more, &[("serial_driver_a.sh", script)]).expect(Exit::Passed, &format!("{RUN} 3"));
+}
