@@ -6,6 +6,7 @@
 # FOLDER gets an archive of each image, for `docker load -i` or `podman load -i`. Those that it has already are kept.
 # Needs the packages mmdebstrap, umoci, skopeo, musl-tools and busybox-static; without root, also uidmap.
 set -eu
+umask 022
 
 here=$(cd "$(dirname "$0")" && pwd)
 mkdir -p "${1:?name a folder for the images}"
@@ -48,21 +49,28 @@ postgres() {
         --config.env PGDATA=/var/lib/postgresql/data --config.volume /var/lib/postgresql/data
 }
 
+# Like a distroless image, this one has no shell.
 python() {
     debian essential python3,python3-redis,python3-psycopg2
+    for shell in sh dash bash rbash; do
+        install -D /dev/null "root/usr/bin/.wh.$shell"
+    done
+    add_root
     umoci config --image "$image" --config.cmd python3 --config.user nobody --config.workingdir /app \
         --config.env PATH=/usr/bin --config.env PYTHONUNBUFFERED=1
 }
 
-# This one has no shell.
 redis() {
     debian extract base-files,redis-server
     mkdir -p root/data
     tar --owner=999 --group=999 --numeric-owner -cf layer.tar -C root data
     umoci raw add-layer --image "$image" layer.tar
-    rm -r root
-    umoci config --image "$image" --config.cmd redis-server --config.user 999:999 --config.workingdir /data \
-        --config.env PATH=/usr/bin
+    rmdir root/data
+    install -D /bin/busybox root/usr/bin/sh
+    install -D "$here/start-redis.sh" root/usr/bin/start-redis.sh
+    add_root
+    umoci config --image "$image" --config.entrypoint start-redis.sh --config.cmd redis-server --config.user 999:999 \
+        --config.workingdir /data --config.env PATH=/usr/bin
 }
 
 # Like Alpine, this one has musl and BusyBox.
