@@ -102,7 +102,8 @@ def services() -> None:
     # Debian's `psql` only chooses a version, which is slow.
     psql = max(Path("/usr/lib/postgresql").glob("*/bin/psql"), default="psql")
     (project / "sql.sh").write_text(f'exec {psql} "$DATABASE_URL" -c "$1"\n')
-    step = "redis-cli -u $REDIS_URL INCR orders && sh sql.sh 'INSERT INTO charges VALUES ({{step.id}}) ON CONFLICT DO NOTHING'"
+    insert = "INSERT INTO charges VALUES ({{step.id}}) ON CONFLICT DO NOTHING"
+    step = f"redis-cli -u $REDIS_URL INCR orders && sh sql.sh '{insert}'"
     received = "postgres=psql -Atc 'SELECT id FROM charges'"
     made = stormproof("new", project, "--with", "postgres,redis", "--step", step, "--received", received)
     demand(made.returncode == 0, made.stderr)

@@ -50,15 +50,14 @@ impl ImageError {
             #[cfg(not(all(feature = "images", target_os = "linux")))]
             Problem::NoSupport => "use the program `stormproof` on Linux, or turn on the feature `hosted`".into(),
             Problem::NoSuchPath => "correct the path, or make the archive with `docker save -o FILE NAME`".into(),
-            Problem::NotLocal(answers) => match answers.first() {
-                Some((engine, _)) => format!(
-                    "run `{engine} pull {name}`; or, if it is your own image, build it, as with `{engine} compose build`"
-                ),
-                None => format!(
-                    "install one of them and pull or build the image; or run `docker save -o image.tar {name}` on \
-                     another machine, and write image = \"image.tar\""
-                ),
-            },
+            Problem::NotLocal(answers) if answers.is_empty() => format!(
+                "install one of them and pull or build the image; or run `docker save -o image.tar {name}` on \
+                 another machine, and write image = \"image.tar\""
+            ),
+            Problem::NotLocal(answers) => {
+                let pulls = Vec::from_iter(answers.iter().map(|(engine, _)| format!("`{engine} pull {name}`")));
+                format!("run {}; or build it, if it is your own, as with `docker compose build`", pulls.join(" or "))
+            }
             Problem::NotSaved(engine, _) => format!("make sure that `{engine} save -o image.tar {name}` works"),
             Problem::Unreadable(_) => "make it readable for this user".into(),
             Problem::NoImage => {

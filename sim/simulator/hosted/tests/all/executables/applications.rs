@@ -142,19 +142,6 @@ fn the_folder_of_a_failure_has_logs_and_disks_and_replays_in_another_checkout() 
 }
 
 #[test]
-fn new_reads_a_procfile_as_editors_save_it_and_overwrites_nothing() {
-    let procfile = "\u{feff}# servers\r\nweb: echo \"it's\" '{{node.name}}' $PORT; exit 1\r\n\r\nrelease: migrate";
-    let project = Project::of("").with("Procfile", procfile);
-    project.says(Exit::Passed, "new @ --step true --received web=true", &["`release` is no server"]);
-    project.says(Exit::Usage, "sweep @/stormproof.toml", &["web-0 | it's {{node.name}} 5000"]);
-    project.says(Exit::Usage, "new @", &["exists already"]);
-    Project::of("").with("Procfile", "a: b\nserve").says(Exit::Usage, "new @", &["Procfile:2"]);
-    let bare = Project::of("");
-    bare.expect(Exit::Passed, "new @ --command web=true");
-    bare.says(Exit::Usage, "sweep @/stormproof.toml", &["nothing is tested"]);
-}
-
-#[test]
 fn the_story_follows_a_lost_order_to_the_crash() {
     if skip::lacks("redis-server") {
         return;

@@ -13,6 +13,7 @@ mod locks;
 mod loops;
 mod messages;
 mod neighbours;
+mod new;
 mod overlay;
 mod own_steps;
 mod pages;

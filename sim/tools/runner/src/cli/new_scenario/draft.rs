@@ -18,7 +18,7 @@ const HOUR: u64 = 3_600;
 #[derive(Default)]
 pub(super) struct Draft {
     pub roles: Vec<Role>,
-    env: Vec<(String, String)>,
+    pub env: Vec<(String, String)>,
     pub secrets: Secrets,
     /// For each port that Compose publishes on this machine, the role and the port behind it.
     pub published: BTreeMap<u16, (String, u16)>,

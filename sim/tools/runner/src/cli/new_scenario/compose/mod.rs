@@ -94,15 +94,7 @@ impl<'a> Stack<'a> {
         );
         for (name, service) in Vec::from_iter(self.services()) {
             let written = self.image_name(name, service);
-            let image = opened.entry(written.clone()).or_insert_with(|| {
-                scenario::image::open(&written, &[]).inspect_err(|error| {
-                    draft.notes.push(if error.is_missing() {
-                        error.to_string()
-                    } else {
-                        format!("{error}: {}", error.help())
-                    });
-                })
-            });
+            let image = opened.entry(written.clone()).or_insert_with(|| scenario::image::open(&written, &[]));
             match image {
                 Ok(image) => _ = self.images.insert(name, image.clone()),
                 Err(_) if service.build.is_some() => missing.entry("build").or_default().push(name.to_owned()),
@@ -110,6 +102,14 @@ impl<'a> Stack<'a> {
                 Err(_) => {}
             }
         }
+        let errors = opened.values().filter_map(|image| image.as_ref().err());
+        let (absent, unusable): (Vec<_>, Vec<_>) = errors.partition(|error| error.is_missing());
+        draft.notes.extend(unusable.iter().map(|error| format!("{error}: {}", error.help())));
+        // The engines give the same answer for each.
+        draft.notes.extend(absent.split_first().map(|(first, others)| match others.len() {
+            0 => first.to_string(),
+            more => format!("{first}, and likewise {more} more"),
+        }));
         let flags =
             String::from_iter(files.iter().map(|it| format!(" -f {}", quoted_for_shell(&it.to_string_lossy()))));
         let is_here = !files.is_empty() || Path::new(".").canonicalize().is_ok_and(|here| here == self.folder);
