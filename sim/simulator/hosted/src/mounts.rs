@@ -62,6 +62,7 @@ impl Mounts {
         if let Some(Container { image, folders, .. }) = container {
             mounts.image = Some(Arc::clone(image));
             mounts.empty = ["dev", "dev/shm"].map(str::to_owned).into_iter().chain(folders.clone()).collect();
+            mounts.sources = root::moved_files(image);
             for (target, source) in named {
                 mounts.sources.insert(resolve_in(&image.root, target), std::path::absolute(source)?);
             }

@@ -67,6 +67,12 @@ fn a_declared_key_of_a_repeated_table_is_read_and_written() {
         for key in keys.iter().filter(|key| rows.iter().any(|(name, _)| *name == key.name)) {
             let text = written(&match key.name {
                 "setup_needs" => format!("program.client.setup = ':'\nprogram.client.setup_needs = 'server'\n{CLIENT}"),
+                "depends_on" => format!("program.client.depends_on = 'server'\n{CLIENT}"),
+                "aliases" => format!("{table}aliases = 'db'"),
+                "once" => "program.job = { command = ':', once = true }".to_owned(),
+                "user" | "workdir" | "stop_signal" | "volumes" => {
+                    format!("[program.box]\nimage = './src'\nargs = ['a']\n{} = '2'", key.name)
+                }
                 "points" => "[[fault]]\nkind = 'power_loss'\npoints = true".to_owned(),
                 "timeout" => "program.client.step = ':'\nprogram.client.timeout = '9s'".to_owned(),
                 name => format!("{table}{name} = {}", key.expected().1),

@@ -249,3 +249,16 @@ fn a_test_template_is_found_in_its_image_whose_node_is_spared() {
     shell(&project, "ln -s /srv/drive root/opt/antithesis/test/v1/main/singleton_driver_drive");
     project.says(Exit::Violated, RUN, &["`finally_check.sh` fails"]);
 }
+
+#[test]
+fn the_stub_of_antithesis_can_be_linked_but_takes_no_assertions() {
+    let Some(project) = project(
+        "[program.db]
+        image = './root'
+        command = 'sleep 1000'
+        finally = 'test ! -e /usr/lib/libvoidstar.so; grep stub /usr/lib/x86_64-linux-gnu/libvoidstar.so'",
+    ) else {
+        return;
+    };
+    project.with("root/usr/lib/libvoidstar.so", "stub").expect(Exit::Passed, RUN);
+}
