@@ -82,6 +82,10 @@ fn a_page_says_which_records_are_doubtful() {
     archive.store.check_chains();
     archive.take(&stream.messages[..2]);
     archive.store.begin_input(4, &mut Disk::new(&mut archive.disk)).unwrap();
+    // A node turns the hole into a gap behind the last message.
+    Alone::<Node>::boot(Archive::node(), &mut Disk::new(&mut archive.disk)).unwrap();
+    let mut archive = archive.restarted();
+    archive.store.check_chains();
     archive.take(&stream.messages[3..]);
     let disk = &mut Disk::new(&mut archive.disk);
     let mut node = Alone::<Node>::boot(Archive::node(), disk).unwrap();
