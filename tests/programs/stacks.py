@@ -98,7 +98,7 @@ def compose() -> None:
 
 def services() -> None:
     project = fresh(OUT / "services")
-    (project / "Procfile").write_text("release: sh sql.sh 'CREATE TABLE charges (id int PRIMARY KEY)'\nweb: sleep 1d\n")
+    (project / "Procfile").write_text("release: sh sql.sh 'CREATE TABLE charges (id int PRIMARY KEY)'\n")
     # Debian's `psql` only chooses a version, which is slow.
     psql = max(Path("/usr/lib/postgresql").glob("*/bin/psql"), default="psql")
     (project / "sql.sh").write_text(f'exec {psql} "$DATABASE_URL" -c "$1"\n')
