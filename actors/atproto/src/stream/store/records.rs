@@ -393,15 +393,14 @@ mod tests {
         let rows = [
             changes.row("a"),
             Contact::Listed.row("a"),
-            Baseline::decode(&[9]).unwrap().row("a"),
             IsPublic(true).row("a"),
             Server { progress, accounts: 3 }.row("a"),
         ];
         let stored = rows.map(|row| format!("{} {:?}", row.key.escape_ascii(), row.value));
-        assert_eq!(
-            stored,
-            ["ha [1, 2, 7, 8, 5]", "ca [3]", "ea [9]", "ba [1]", "Sa [7, 0, 0, 0, 0, 0, 0, 0, 1, 6, 4, 3]"]
-        );
+        assert_eq!(stored, ["ha [1, 2, 7, 8, 5]", "ca [3]", "ba [1]", "Sa [7, 0, 0, 0, 0, 0, 0, 0, 1, 6, 4, 3]"]);
+        let revision = b"\x0d3mbd356lcbb22";
+        let baseline = Baseline::decode(revision).unwrap().row("a");
+        assert_eq!((&baseline.key[..], &baseline.value[..]), (&b"ea"[..], &revision[..]));
     }
 
     #[test]
