@@ -7,13 +7,13 @@
 
 use crate::course::{Course, is_over};
 use crate::difference::phrase;
-use crate::model::Run;
+use crate::model::{Run, is_program};
 use crate::significance::Share;
 use contract::Time;
 use kernel::What;
 use scenario::engine::{End, Engine, Phase};
 use scenario::liveness::Check;
-use scenario::{Scenario, parallel};
+use scenario::parallel;
 use std::mem::{Discriminant, discriminant};
 
 /// Events that all forks together should handle. After a tenth of them, only the deciding event is narrowed down.
@@ -22,8 +22,8 @@ const PROBES_MAX: usize = 200;
 /// The forks of a probe: as many as the budget allows.
 const FORKS_MIN: u64 = 4;
 const FORKS_MAX: u64 = 32;
-/// Each fork of a run with executables starts them all again, which costs far more than its events.
-const FORKS_OF_EXECUTABLES: u64 = 8;
+/// Each fork of a run with hosted programs has to rebuild their state, which costs far more than its events.
+const FORKS_OF_PROGRAMS: u64 = 8;
 
 /// How the chance to fail grows during a run.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -54,7 +54,7 @@ struct Prober<'c> {
     /// A fork that reaches this event counts as stalled.
     horizon: u64,
     /// Such a run gets only the probes that narrow the deciding event down.
-    has_executables: bool,
+    has_programs: bool,
 }
 
 /// The result of some forks.
@@ -96,13 +96,11 @@ impl Prober<'_> {
         if search * FORKS_MIN > 20 * BUDGET {
             return None;
         }
-        let forks =
-            (BUDGET / search).clamp(FORKS_MIN, if self.has_executables { FORKS_OF_EXECUTABLES } else { FORKS_MAX });
+        let forks = (BUDGET / search).clamp(FORKS_MIN, if self.has_programs { FORKS_OF_PROGRAMS } else { FORKS_MAX });
         let Probe { failed, events: mut spent } = self.probe(start, forks);
         let mut curve = Curve { forks, points: vec![(0, failed), (last, forks)] };
         let mut engines = vec![start.clone()];
-        while let Some(index) = curve.next(spent < BUDGET / 10 && !self.has_executables).filter(|_| spent < 20 * BUDGET)
-        {
+        while let Some(index) = curve.next(spent < BUDGET / 10 && !self.has_programs).filter(|_| spent < 20 * BUDGET) {
             let middle = curve.points[index].0.midpoint(curve.points[index + 1].0);
             let mut engine = engines[index].clone();
             engine.follow(self.check, middle);
@@ -126,7 +124,7 @@ impl Prober<'_> {
 
 impl Curve {
     /// Measures it for a run that fails; `None` if its forks take far too long. `start` is the run before its first event.
-    pub(crate) fn along(scenario: &Scenario, course: &Course, start: &Engine, seed: u64) -> Option<Curve> {
+    pub(crate) fn along(course: &Course, start: &Engine, seed: u64) -> Option<Curve> {
         let end = &course.end;
         let all = course.end.world().events();
         let safety_end = end.healed_at().unwrap_or(end.world().now());
@@ -137,7 +135,7 @@ impl Curve {
             events: all,
             seed,
             horizon: u64::MAX,
-            has_executables: scenario.has_executables(),
+            has_programs: end.world().plan().processes.iter().any(is_program),
         };
         let first = full.fork(start.clone(), 0);
         // A fork that converges has at most the work of a whole run left.

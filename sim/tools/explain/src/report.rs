@@ -130,7 +130,7 @@ impl Report {
         }
         let course = Course::abridged(scenario, registry, drawn);
         let start = scenario.checked_engine(registry, &quiet(drawn));
-        self.curve = Curve::along(scenario, &course, &start, drawn.seed);
+        self.curve = Curve::along(&course, &start, drawn.seed);
         if let Some((event, ..)) = self.curve.as_ref().and_then(|curve| curve.deciding(&self.failing))
             && self.sites.iter().all(|site| site.event != event)
         {
