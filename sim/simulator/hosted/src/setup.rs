@@ -233,7 +233,7 @@ impl Setup {
         match (self.application().map(|it| &it.main), self.container()) {
             (Some(Main::Command(command)), _) => self.args = self.shell_command(command)?.args,
             (Some(Main::Path), Some(it)) => {
-                self.args = it.entry.iter().map(|it| c_string(it)).collect::<Result<_, _>>()?
+                self.args = it.entry.iter().map(|it| c_string(it)).collect::<Result<_, _>>()?;
             }
             _ => {}
         }

@@ -195,7 +195,7 @@ fn check_reports_and_tests(project: &Project, trials: &Trials<'_>, mutants: &[Mu
     let mut judgements: Vec<Judgement> = mutants.iter().map(|mutant| trials.judge(mutant, None).unwrap()).collect();
     let _ = fs::remove_file(project.scratch("target/tmp/runs"));
     let package = project.package_of("src/lib.rs");
-    let suite = Suite::build(project, &package, trials.time, trials.interrupted, &mut |_| {}).unwrap();
+    let suite = Suite::build(project, &package, trials.time, true, trials.interrupted, &mut |_| {}).unwrap();
     assert_eq!(suite.left_out(), ["flags: broken fails without a mutant"]);
     let mut found = Vec::new();
     for (mutant, judgement) in mutants.iter().zip(&mut judgements) {

@@ -208,7 +208,8 @@ impl Os {
                 // That is how a library asks for the version.
                 Err(Stop::Errno(libc::EINVAL)) if into.is_null() => {}
                 owner => {
-                    into.write_optional(self.processes.find(self.process_of(owner?)?)?.credentials.capability_words())?
+                    let process = self.processes.find(self.process_of(owner?)?)?;
+                    into.write_optional(process.credentials.capability_words())?;
                 }
             },
             CredentialCall::SetCapabilities { header, version, sets } => {

@@ -330,7 +330,7 @@ impl Os {
                 self.report_final_check(attempt, failure.or_else(outage));
             }
             (Job::Health(checks), failure) => self.end_health_check(checks, failure.is_none()),
-            (Job::Step { id, .. }, None) => self.complete_step(id, attempt.replies.refusal()),
+            (Job::Step { id, .. }, None) => self.complete_step(id, attempt.replies.refusal().as_ref()),
             (Job::Step { id, command, failures }, Some(status)) => {
                 self.print(format!("stormproof: step {id} will be retried: {status}\n").as_bytes());
                 let at = self.outside.now + nth_wait(&STEP_WAITS, failures);
@@ -340,16 +340,16 @@ impl Os {
     }
 
     /// A refused step may have taken effect, and its command would not send it again. So it is not retried.
-    fn complete_step(&mut self, id: u64, refusal: Option<Refusal>) {
-        let is_outage = refusal.as_ref().is_some_and(|it| it.is_outage);
+    fn complete_step(&mut self, id: u64, refusal: Option<&Refusal>) {
+        let is_outage = refusal.is_some_and(|it| it.is_outage);
         self.steps.replaced += u64::from(is_outage);
         self.keep_place(&[]);
-        if let Some(refusal) = &refusal {
+        if let Some(refusal) = refusal {
             self.print(format!("stormproof: step {id} is not acknowledged: {refusal}\n").as_bytes());
         } else if self.application().acknowledges {
             self.outside.mark(Mark::new("delivery.acked").with("message", id.to_string()));
         }
-        NodeLog::update(self.setup.me, |log| log.note_step(refusal.as_ref().map(Refusal::to_string)));
+        NodeLog::update(self.setup.me, |log| log.note_step(refusal.map(Refusal::to_string)));
         let outcome = if refusal.is_some() { Outcome::Unknown } else { Outcome::Ok };
         let completed = Mark::new(COMPLETE).with("id", id).with("outcome", outcome.word());
         self.outside.mark(completed.with("output", Value::List(Vec::new())));

@@ -372,6 +372,7 @@ pub fn registry() -> Registry {
     let defect = |id, oracle| DefectInfo { id, title: "planted for tests", oracle, scenario: "T01.toml" };
     Registry {
         roles: vec![TELLER, BURST],
+        required: Vec::new(),
         oracles: vec![
             OracleKind {
                 name: "promise",

@@ -193,7 +193,7 @@ mod tests {
 
     fn zone(nodes: u32) -> Zone {
         let peer = |nth| Peer { name: format!("web-{nth}"), role: "web", process: ProcessId(nth) };
-        Zone { peers: (0..nodes).map(peer).collect() }
+        Zone { peers: (0..nodes).map(peer).collect(), aliases: Vec::new() }
     }
 
     fn query(name: &str, kind: TYPE) -> Vec<u8> {

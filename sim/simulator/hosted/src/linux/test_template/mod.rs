@@ -145,7 +145,7 @@ impl Os {
             self.list_scripts();
         } else if let Some(at) = scripts.running.iter().position(|it| it.exit.is_some() || it.deadline <= now) {
             let running = scripts.running.remove(at);
-            self.end_script(running);
+            self.end_script(&running);
         } else if scripts.queued.as_ref().is_some_and(|(_, script)| scripts.has_room_for(script)) {
             let (id, script) = scripts.queued.take()?;
             self.schedule_script();
@@ -347,27 +347,27 @@ impl Os {
         self.outside.mark(completed.with("output", Value::List(Vec::new())));
     }
 
-    fn end_script(&mut self, running: Running) {
-        let Running { script, id, exit, .. } = &running;
+    fn end_script(&mut self, running: &Running) {
+        let Running { script, id, exit, .. } = running;
         let is_step = script.kind.is_driver() || script.kind == ScriptKind::Anytime;
         match (*exit, *id) {
             (Some(exit), _) if self.is_for_missing_program(exit, true) => self.fail_for_missing_program(true),
             (Some(Exit::Code(0)), id) => {
-                self.assert_success(&running, None);
+                self.assert_success(running, None);
                 match id {
                     None => self.end_last(),
                     Some(id) if is_step => self.end_step(script, id, Outcome::Ok),
                     Some(_) => self.end_first(),
                 }
             }
-            (Some(exit), _) => self.assert_success(&running, Some(exit.to_string())),
+            (Some(exit), _) => self.assert_success(running, Some(exit.to_string())),
             (None, id) => {
                 let session = self.processes.living().filter(|it| it.session == running.process).map(|it| it.id);
                 for process in Vec::from_iter(session) {
                     self.within(process, |os| os.exit(Exit::Signal(libc::SIGKILL)));
                 }
                 let status = format!("killed after its `timeout` of {:?}", self.application().timeout);
-                let Some(id) = id.filter(|_| is_step) else { return self.assert_success(&running, Some(status)) };
+                let Some(id) = id.filter(|_| is_step) else { return self.assert_success(running, Some(status)) };
                 // Antithesis also kills drivers, before `eventually_`.
                 self.warn(format!("`{}` was {status}", script.name()));
                 self.end_step(script, id, Outcome::Unknown);

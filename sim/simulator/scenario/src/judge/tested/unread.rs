@@ -44,10 +44,11 @@ pub(crate) fn kind(kind: &str, is_from_program: bool) -> Option<String> {
 }
 
 /// A complaint for each of the omitted `oracles` that declares one of the `unread` kinds.
-pub(crate) fn omitted<'k>(oracles: &[OracleKind], unread: impl Iterator<Item = &'k str> + Clone) -> Vec<String> {
+pub(crate) fn omitted<'k>(oracles: &[OracleKind], unread: impl Iterator<Item = &'k str>) -> Vec<String> {
+    let unread = Vec::from_iter(unread);
     let has_facts = |oracle: &&OracleKind| {
         let panel = Panel::new(&[**oracle]);
-        unread.clone().any(|kind| !panel.declared_readers(kind).is_empty())
+        unread.iter().any(|kind| !panel.declared_readers(kind).is_empty())
     };
     let complaint = |OracleKind { name, .. }: &OracleKind| {
         format!(

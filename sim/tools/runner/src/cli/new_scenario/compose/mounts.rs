@@ -18,7 +18,7 @@ pub(super) fn add(stack: &Stack<'_>, draft: &mut Draft, service: &Service, role:
     let mut binds = Vec::new();
     for Volume { r#type, source, target, .. } in &service.volumes {
         let mut note = |why: &str| {
-            draft.notes.push(format!("`{}` does not get {}, {why}", role.name, shown(stack, source.as_ref())))
+            draft.notes.push(format!("`{}` does not get {}, {why}", role.name, shown(stack, source.as_ref())));
         };
         match (&**r#type, Bind::of(source.as_ref())) {
             _ if OF_THE_NODE.iter().any(|it| Path::new(target).starts_with(it)) => {}
@@ -46,7 +46,7 @@ pub(super) fn add(stack: &Stack<'_>, draft: &mut Draft, service: &Service, role:
                     role.set_in("files", &target, &draft.secrets.placeholder(variable, value));
                 }
                 Some(Source { content: Some(text), .. }) => {
-                    role.set_in("files", &target, &draft.secrets.hide(name, text))
+                    role.set_in("files", &target, &draft.secrets.hide(name, text));
                 }
                 _ => draft
                     .notes
