@@ -66,10 +66,7 @@ redis() {
     tar --owner=999 --group=999 --numeric-owner -cf layer.tar -C root data
     umoci raw add-layer --image "$image" layer.tar
     rmdir root/data
-    install -D /bin/busybox root/usr/bin/sh
-    install -D "$here/start-redis.sh" root/usr/bin/start-redis.sh
-    add_root
-    umoci config --image "$image" --config.entrypoint start-redis.sh --config.cmd redis-server --config.user 999:999 \
+    umoci config --image "$image" --config.cmd redis-server --config.user 999:999 \
         --config.workingdir /data --config.env PATH=/usr/bin
 }
 

@@ -29,6 +29,4 @@ if [[ ! -s $PGDATA/PG_VERSION ]]; then
     pg_ctl --wait --mode=fast stop
 fi
 
-# A power loss can leave a lock file empty. With the usual images, an operator must then remove it.
-rm -f "$PGDATA/postmaster.pid" /var/run/postgresql/.s.PGSQL.*.lock
 exec "$@"
