@@ -71,7 +71,7 @@ fn a_declared_key_of_a_repeated_table_is_read_and_written() {
                 "aliases" => format!("{table}aliases = 'db'"),
                 "once" => "program.job = { command = ':', once = true }".to_owned(),
                 "user" | "workdir" | "stop_signal" | "volumes" => {
-                    format!("[program.box]\nimage = './src'\nargs = ['a']\n{} = '2'", key.name)
+                    format!("[program.box]\nimage = '.'\nargs = ['a']\n{} = '2'", key.name)
                 }
                 "points" => "[[fault]]\nkind = 'power_loss'\npoints = true".to_owned(),
                 "timeout" => "program.client.step = ':'\nprogram.client.timeout = '9s'".to_owned(),
