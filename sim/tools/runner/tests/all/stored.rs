@@ -59,7 +59,9 @@ fn a_file_that_ends_differently_names_the_correction_unless_this_simulator_store
         (PASSING, "reached = ['fixture.kept']", None),
         (PASSING, "reached = ['fixture.kept', 'fixture.all']", Some("it does not reach fixture.all")),
     ] {
-        for (key, then) in [("", Some(3)), ("behaviour = 8", Some(8)), ("behaviour = 12", None)] {
+        // Without a signature, a user has written the file.
+        let unstated = expect.starts_with("signature").then_some(3);
+        for (key, then) in [("", unstated), ("behaviour = 8", Some(8)), ("behaviour = 12", None)] {
             let head = format!("seed = {seed}\nseeds = '{seed}..{}'\n{key}", seed + 1);
             let file = folder.write("a.toml", &format!("{head}\n{text}{expect}"));
             let expected = difference
