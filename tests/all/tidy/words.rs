@@ -83,6 +83,7 @@ const BANS: [Ban; 7] = [
             GUIDE,
             REAL_DISKS,
             ("sim/simulator/scenario/src/preparation/cache.rs", "removes the entries that were used longest ago"),
+            ("sim/simulator/scenario/src/image/", "does the same, and gives unpacked files the times of their layers"),
         ],
     },
     Ban {

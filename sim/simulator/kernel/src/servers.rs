@@ -4,10 +4,9 @@
 //! also fail only until a peer is up or a port is free, so it is never given up. It waits ever longer instead.
 
 use crate::disk::FileSystem;
-use crate::start_order::StartOrder;
 use crate::work::is_success;
 use contract::{Mark, NodeId, ProcessId};
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 /// A server waits much longer after this many failures that neither a peer nor a fault can have caused.
@@ -27,6 +26,15 @@ pub(crate) struct Servers {
     /// The length of the liveness phase, and its end once that is known.
     pub liveness: u64,
     deadline: Option<u64>,
+}
+
+/// Who waits for whom with a first start.
+#[derive(Clone, Default)]
+pub(crate) struct StartOrder {
+    /// The nodes that wait, each with those that it waits for.
+    pub needs: BTreeMap<NodeId, Vec<NodeId>>,
+    /// The nodes that have yet to be healthy, or to end their work.
+    pub awaited: BTreeSet<NodeId>,
 }
 
 /// The consecutive failed starts of one server.

@@ -3,18 +3,11 @@
 //! Later starts wait for nothing, as under Docker's restart policies. Healing ends all waits.
 
 use crate::event::Event;
+use crate::servers::StartOrder;
 use crate::world::World;
 use contract::NodeId;
 use contract::program::HEALTHY;
-use std::collections::{BTreeMap, BTreeSet};
-
-#[derive(Clone, Default)]
-pub(crate) struct StartOrder {
-    /// The nodes that wait, each with those that it waits for.
-    needs: BTreeMap<NodeId, Vec<NodeId>>,
-    /// The nodes that have yet to be healthy, or to end their work.
-    awaited: BTreeSet<NodeId>,
-}
+use std::collections::BTreeMap;
 
 impl World {
     /// Lets each node of `needs` wait for those of its list that are `awaited`. Call it before the first event.

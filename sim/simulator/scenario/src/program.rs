@@ -42,3 +42,12 @@ pub fn original(address: usize) -> usize {
         _ => address,
     }
 }
+
+/// Quotes a word for a shell if necessary. `shlex` would quote every token, because of its `=`.
+pub fn quoted_for_shell(word: &str) -> String {
+    if !word.is_empty() && word.bytes().all(|b| b.is_ascii_alphanumeric() || b":=/._-+".contains(&b)) {
+        word.to_owned()
+    } else {
+        format!("'{}'", word.replace('\'', r"'\''"))
+    }
+}

@@ -34,7 +34,7 @@ pub(super) struct Cache(pub PathBuf);
 
 impl Cache {
     pub fn of_user() -> Result<Cache, Problem> {
-        Ok(Cache(crate::preparation::cache::user_cache().ok_or(Problem::NoCache)?.join("images")))
+        Ok(Cache(crate::programs::installation::user_cache().ok_or(Problem::NoCache)?.join("images")))
     }
 
     pub fn unwritable(&self, error: io::Error) -> Problem {

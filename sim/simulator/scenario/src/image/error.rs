@@ -2,7 +2,7 @@
 
 #![cfg_attr(not(all(feature = "images", target_os = "linux")), allow(dead_code, reason = "nothing reads images"))]
 
-use crate::token::quoted_for_shell;
+use crate::program::quoted_for_shell;
 use std::path::PathBuf;
 use std::{fmt, io};
 

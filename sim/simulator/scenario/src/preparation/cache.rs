@@ -11,6 +11,7 @@
 use crate::file::Scenario;
 use crate::programs::host_files::HostFiles;
 use crate::programs::host_inputs::SharedInputs;
+use crate::programs::installation::user_cache;
 use crate::programs::node_logs::is_output_shown;
 use crate::programs::prepared::{Key, Prepared};
 use crate::programs::surroundings::Surroundings;
@@ -40,12 +41,6 @@ struct Summary {
     host_files: HostFiles,
     unsimulated: Vec<Unsimulated>,
     assertions: Vec<Observed>,
-}
-
-/// Our folder in the user's cache, which need not exist.
-pub(crate) fn user_cache() -> Option<PathBuf> {
-    let absolute = |name| std::env::var_os(name).map(PathBuf::from).filter(|path| path.is_absolute());
-    Some(absolute("XDG_CACHE_HOME").or_else(|| Some(absolute("HOME")?.join(".cache")))?.join("stormproof"))
 }
 
 /// The place of one result in the cache.

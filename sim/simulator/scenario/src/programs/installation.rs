@@ -48,6 +48,12 @@ pub fn search_path(executable: &str) -> String {
     format!("{folder}:{SYSTEM_PATH}")
 }
 
+/// Our folder in the user's cache, which need not exist.
+pub(crate) fn user_cache() -> Option<PathBuf> {
+    let absolute = |name| std::env::var_os(name).map(PathBuf::from).filter(|path| path.is_absolute());
+    Some(absolute("XDG_CACHE_HOME").or_else(|| Some(absolute("HOME")?.join(".cache")))?.join("stormproof"))
+}
+
 fn on_node(path: &Path) -> String {
     path.to_string_lossy().trim_start_matches('/').to_owned()
 }

@@ -6,6 +6,8 @@
 //!
 //! Stored tokens may also begin with `SP1` or `SP2`. Those have no `behaviour`, and only `SP2` has `files`.
 
+pub use crate::program::quoted_for_shell;
+
 use crate::file::stamp::Stamp;
 use crate::file::{Fork, Scenario, Strategy, fork};
 use crate::registry::Registry;
@@ -145,15 +147,6 @@ impl Token {
     /// The token, quoted for a shell if necessary.
     pub fn quoted(&self) -> String {
         quoted_for_shell(&self.to_string())
-    }
-}
-
-/// Quotes a word for a shell if necessary. `shlex` would quote every token, because of its `=`.
-pub fn quoted_for_shell(word: &str) -> String {
-    if !word.is_empty() && word.bytes().all(|b| b.is_ascii_alphanumeric() || b":=/._-+".contains(&b)) {
-        word.to_owned()
-    } else {
-        format!("'{}'", word.replace('\'', r"'\''"))
     }
 }
 

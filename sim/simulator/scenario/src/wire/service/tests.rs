@@ -1,3 +1,5 @@
+//! Which requests to an outside service take effect, and what it answers.
+
 use super::*;
 
 /// Each request is written as `METHOD TARGET`, an idempotency key and a body, with `|` between them.
