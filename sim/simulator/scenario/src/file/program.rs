@@ -56,6 +56,11 @@ pub(super) fn read(top: &Section<'_>, scenario: &mut Scenario) {
         sections.push((group, section));
     }
     start::complete(&mut reader.scenario.groups);
+    // A role whose image is missing would also look unknown to all that depend on it.
+    let groups = &reader.scenario.groups;
+    if sections.iter().any(|(group, section)| section.get("image").is_some() && groups[*group].executable().is_none()) {
+        return;
+    }
     for (group, section) in sections {
         start::check(&section, reader.scenario, group);
         if let Some(needs) = section.get("setup_needs") {

@@ -262,3 +262,11 @@ fn the_stub_of_antithesis_can_be_linked_but_takes_no_assertions() {
     };
     project.with("root/usr/lib/libvoidstar.so", "stub").expect(Exit::Passed, RUN);
 }
+
+#[test]
+fn a_missing_image_is_the_only_error() {
+    let project =
+        Project::of("program.db.image = './absent.tar'\nprogram.web = { command = 'true', depends_on = 'db' }");
+    let said = project.expect(Exit::Usage, "check @/test.toml");
+    assert!(said.contains("`./absent.tar` does not exist") && !said.contains("unknown"), "{said}");
+}
