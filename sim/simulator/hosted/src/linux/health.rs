@@ -5,12 +5,11 @@
 //! row. A run finds its disks prepared, and goes by the first pass.
 
 use super::Os;
+use super::jobs::wait_after;
 use contract::plan::RoleKind;
 use contract::program::HEALTHY;
 use contract::{Duration, Mark};
 
-/// The waits before the checks of a run, in milliseconds. The last one repeats.
-const WAITS: [u64; 5] = [100, 200, 500, 1_000, 2_000];
 const SET_UP_WAIT: Duration = Duration::from_secs(5);
 
 /// The checks of this incarnation so far.
@@ -29,11 +28,7 @@ impl Os {
     }
 
     pub(super) fn wait_for_check(&self, checks: Checks) -> Duration {
-        if self.setup.is_set_up() {
-            SET_UP_WAIT
-        } else {
-            Duration::from_millis(WAITS[checks.count.min(WAITS.len() - 1)])
-        }
+        if self.setup.is_set_up() { SET_UP_WAIT } else { wait_after(checks.count) }
     }
 
     /// Counts a check. Returns `None` if it was the last.

@@ -93,6 +93,11 @@ impl Jobs {
     }
 }
 
+/// The wait before the next attempt at a step or a health check.
+pub(super) fn wait_after(failures: usize) -> Duration {
+    nth_wait(&STEP_WAITS, failures)
+}
+
 fn nth_wait(waits: &[u64], nth: usize) -> Duration {
     Duration::from_millis(waits[nth.min(waits.len() - 1)])
 }
@@ -333,7 +338,7 @@ impl Os {
             (Job::Step { id, .. }, None) => self.complete_step(id, attempt.replies.refusal().as_ref()),
             (Job::Step { id, command, failures }, Some(status)) => {
                 self.print(format!("stormproof: step {id} will be retried: {status}\n").as_bytes());
-                let at = self.outside.now + nth_wait(&STEP_WAITS, failures);
+                let at = self.outside.now + wait_after(failures);
                 self.jobs.phase = Phase::Waiting(Job::Step { id, command, failures: failures + 1 }, at);
             }
         }
@@ -356,7 +361,7 @@ impl Os {
         let mut pause = nth_wait(&PAUSES, self.entropy.below(PAUSES.len()));
         // A new step takes its place, so that a server that never comes back stalls the run.
         if is_outage {
-            pause = nth_wait(&STEP_WAITS, self.jobs.outages);
+            pause = wait_after(self.jobs.outages);
             self.jobs.outages += 1;
         } else {
             self.jobs.outages = 0;
