@@ -11,9 +11,12 @@ use consensus::rcs::schema::Invalid;
 use consensus::rcs::schema::election::{self, Guard, Standing};
 use consensus::rcs::schema::keys;
 use contract::Duration;
+use std::time::UNIX_EPOCH;
 
 /// Keys in one read of the queue of etcd clients.
 const QUEUE_PAGE: u64 = 64;
+/// The date of a restore may be rounded down to a second, and clocks differ a little.
+const DATE_MARGIN: Duration = Duration::from_secs(2);
 
 /// A lock that this program holds until it drops this value, dies, or is cut off from the service for too long.
 ///
@@ -28,7 +31,7 @@ pub struct Lock {
 
 impl Client {
     /// Waits until nobody else holds the lock `name`, and takes it. `holder` says who has it. If the holder dies, the
-    /// lock is free after `ttl`.
+    /// lock is free after `ttl`. It is also not free until `ttl` has passed since a restore, which may have lost a holder.
     ///
     /// # Errors
     /// See [`Error`].
@@ -51,19 +54,20 @@ impl Client {
                 }
             };
             if let Some(token) = taken
-                && self.outwait_etcd_clients(name, token).await?
+                && self.outwait_other_holders(name, token, ttl).await?
             {
                 return Ok(Lock { lease, name: name.to_owned(), token });
             }
         }
     }
 
-    /// Waits for the etcd clients that asked for the lock before `token`, and returns whether that token still holds it.
-    async fn outwait_etcd_clients(&self, name: &str, token: u64) -> Result<bool, Error> {
+    /// Waits for holders that a restore has lost, and for the etcd clients that asked for the lock before `token`. Returns
+    /// whether that token still holds it.
+    async fn outwait_other_holders(&self, name: &str, token: u64, ttl: Duration) -> Result<bool, Error> {
         let queue = Keys::Prefix(format!("{name}/").into_bytes().into());
         let is_queued = |row: &Row| queued_for(&row.key, row.lease) == Some(name);
         let mut unread = Some(queue.clone());
-        let mut has_waited = false;
+        let mut has_waited = outwait_lost_holders(token, ttl).await;
         while let Some(keys) = unread {
             let page = self.read(keys, 0, QUEUE_PAGE).await?;
             for row in page.rows.iter().filter(|row| is_queued(row)) {
@@ -99,6 +103,22 @@ impl Client {
         let answer = Answer::Done { revision, done: written.done };
         Ok((election::standing(&answer)?, revision))
     }
+}
+
+/// A restore forgets the leases granted since the backup, but their holders trust them until they expire. Their time to
+/// live is lost too, so the caller's stands in for it. Returns whether it had to wait.
+pub(crate) async fn outwait_lost_holders(token: u64, ttl: Duration) -> bool {
+    let Some(wait) = wait_after_restore(token, ttl) else { return false };
+    tokio::time::sleep(wait).await;
+    true
+}
+
+/// What is left of `ttl` since the latest restore, which has raised all revisions to its date in microseconds.
+pub(crate) fn wait_after_restore(token: u64, ttl: Duration) -> Option<Duration> {
+    let span = ttl.saturating_add(DATE_MARGIN);
+    let left = Duration::from_micros(token).saturating_add(span).checked_sub(UNIX_EPOCH.elapsed().ok()?)?;
+    // A date far in the future comes from a wrong clock, and would delay every lock until then.
+    (left <= span.saturating_mul(2)).then_some(left.min(span))
 }
 
 /// The name of the lock, if this is the key with which an etcd client queues for it.

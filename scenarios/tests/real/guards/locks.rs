@@ -114,6 +114,22 @@ fn a_lost_lock_ends_all_processes() {
 }
 
 #[test]
+fn the_next_holder_waits_for_one_that_a_restore_has_lost() {
+    let setup = start("lock-restored");
+    for command in ["down", "backup monday", "up"] {
+        setup.check(&Vec::from_iter(["cluster"].into_iter().chain(command.split(' '))), 0);
+    }
+    let holder = Holder::start(&setup, "rcs lock report --ttl 6", FAMILY);
+    // Like one behind a partition, this holder never hears that its lease is gone.
+    send("STOP", holder.process.id());
+    for command in ["down", "restore monday", "up"] {
+        setup.check(&Vec::from_iter(["cluster"].into_iter().chain(command.split(' '))), 0);
+    }
+    let is_alone = format!("! test -e /proc/{}", holder.printed[1]);
+    assert!(command(&setup, "rcs lock report --ttl 6", &is_alone).status().unwrap().success());
+}
+
+#[test]
 fn the_next_holder_waits_for_a_command_that_is_not_killed_yet() {
     let setup = start("lock-overlap");
     for lock in locks("slow") {

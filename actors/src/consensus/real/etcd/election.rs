@@ -4,14 +4,16 @@
 use super::calls::Responses;
 use super::proto::{Acknowledged, CampaignRequest, CampaignResponse, DeleteRequest, GrantRequest, LeaderKey};
 use super::proto::{
-    KeyValue, LeaderRequest, LeaderResponse, LockResponse, ProclaimRequest, RangeRequest, TxnRequest, TxnResponse,
-    UnlockRequest,
+    KeyValue, LeaderRequest, LeaderResponse, LockResponse, ProclaimRequest, RangeRequest, TimeToLiveRequest,
+    TxnRequest, TxnResponse, UnlockRequest,
 };
 use super::txn::comparison;
 use super::{Gateway, Result, detached, mismatch};
-use crate::consensus::real::lock::queued_for;
+use crate::consensus::real::lock::{outwait_lost_holders, queued_for, wait_after_restore};
 use crate::consensus::real::{Change, Compare, Error, Keys, Relation, Step, StepDone, Target, Transaction, put};
+use consensus::rcs::Limits;
 use consensus::rcs::schema::keys;
+use contract::Duration;
 use std::sync::Arc;
 use tonic::{Status, Streaming};
 
@@ -45,7 +47,7 @@ impl Gateway {
     pub(super) async fn campaign(self: &Arc<Self>, request: CampaignRequest) -> Result<CampaignResponse> {
         // In a task, so that a key is withdrawn even if the call is cancelled while it is written.
         let (me, mut withdrawal) = detached(Arc::clone(self).enter(request)).await?;
-        self.outwait_native_holder(&me).await?;
+        self.outwait_unqueued_holders(&me).await?;
         loop {
             let (revision, queue) = self.candidates(&me.name, 0).await?;
             match queue.iter().position(|kv| kv.key == me.key && kv.create_revision == me.rev) {
@@ -59,6 +61,17 @@ impl Gateway {
         }
     }
 
+    /// Waits for the holders that have no key in the queue. Returns whether it had to wait.
+    async fn outwait_unqueued_holders(&self, me: &LeaderKey) -> Result<bool> {
+        let mut has_waited = false;
+        // Spares the request for the lease unless a restore is recent.
+        if wait_after_restore(me.rev, Duration::from_millis(Limits::default().ttl_most_ms)).is_some() {
+            let lease = self.time_to_live(TimeToLiveRequest { id: me.lease, keys: false }).await?;
+            has_waited = outwait_lost_holders(me.rev, Duration::from_secs(lease.granted_ttl)).await;
+        }
+        Ok(self.outwait_native_holder(me).await? || has_waited)
+    }
+
     /// Waits for an older holder of the [`crate::consensus::real::Lock`] with the same name. Returns whether it had to wait.
     async fn outwait_native_holder(&self, me: &LeaderKey) -> Result<bool> {
         let Some(Ok(key)) = queued_for(&me.key, me.lease).map(keys::election) else { return Ok(false) };
@@ -69,14 +82,14 @@ impl Gateway {
         Ok(self.rcs.outwait(&key, me.rev).await?)
     }
 
-    /// Serves a transaction. If a client library queues for a lock with it, the response waits for an older native holder.
+    /// Serves a transaction. If a client library queues for a lock with it, the response waits for the other holders.
     pub(super) async fn txn_or_lock(self: &Arc<Self>, request: TxnRequest) -> Result<TxnResponse> {
         let Some(key) = request.queued_key() else { return self.txn(request).await };
         let response = self.txn(request).await?;
         let Some(row) = self.rcs.get(&key).await? else { return Err(Status::unknown(EXPIRED)) };
         let me = LeaderKey { name: Vec::new(), key, rev: row.created, lease: row.lease };
         let mut withdrawal = Withdrawal(response.succeeded.then(|| (Arc::clone(self), me.clone())));
-        let has_waited = self.outwait_native_holder(&me).await?;
+        let has_waited = self.outwait_unqueued_holders(&me).await?;
         if has_waited && self.rcs.get(&me.key).await?.is_none_or(|row| row.created != me.rev) {
             return Err(Status::unknown(EXPIRED));
         }
