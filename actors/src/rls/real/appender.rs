@@ -35,7 +35,7 @@ pub(crate) struct Appender {
     /// The id by which the log knows this owner.
     owner: u64,
     /// 0 if the log must be opened first.
-    epoch: u64,
+    pub(super) epoch: u64,
     /// The last epoch in which this owner had the log.
     last: u64,
     producer: u64,

@@ -54,6 +54,7 @@ use rls::message::{Action, Claim, Reply, Request};
 use rls::owners::Kind;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
+use tokio::sync::watch;
 
 /// The role of the nodes that serve logs in a cluster file.
 pub const ROLE: &str = "rls";
@@ -65,6 +66,11 @@ const NODE_TIMEOUT: Duration = Duration::from_secs(2);
 /// A read at the end of the log is answered after `look_every` at the latest, which is at most 10 s.
 const READ_TIMEOUT: Duration = Duration::from_secs(11);
 
+/// Whether a reader at `from` skips records whose LSNs may have been used before a restore.
+fn is_ambiguous(from: u64, status: &Status) -> bool {
+    from > status.start.max(1) && is_restored(0, status.epoch)
+}
+
 /// One territory's log. Clones share connections.
 #[derive(Clone, Debug)]
 pub struct Log {
@@ -75,6 +81,8 @@ pub struct Log {
     bookies: Option<Cluster>,
     /// The epoch at the last [`Log::read`]; 0 before the first.
     read_in: Arc<AtomicU64>,
+    /// The epoch and the first LSN of the latest owner that this `Log` has opened.
+    opened: watch::Sender<Option<(u64, u64)>>,
 }
 
 /// A record and its log sequence number.
@@ -98,6 +106,7 @@ impl Log {
             deadline: DEADLINE,
             bookies: cluster.role("bookie").ok(),
             read_in: Arc::default(),
+            opened: watch::Sender::new(None),
         })
     }
 
@@ -116,6 +125,7 @@ impl Log {
         let owner = Owner::open(self, Some(Kind::Service)).await?;
         // A new owner replays the log as it is now.
         self.read_in.store(0, Ordering::Relaxed);
+        self.opened.send_replace(Some((owner.epoch, owner.next())));
         Ok(owner)
     }
 
@@ -124,11 +134,12 @@ impl Log {
     ///
     /// # Errors
     /// [`Error::Replaced`] if a backup was restored since an earlier read of this `Log` or a clone. LSNs then stand for
-    /// other records, so start over with [`Log::new`] or [`Log::open`]. For the others, see [`Error`].
+    /// other records, so start over with [`Log::new`] or [`Log::open`]. [`Error::Invalid`] if the first read would skip
+    /// records of a restored log, as for [`Log::tail`]. For the others, see [`Error`].
     pub async fn read(&self, from: u64, limit: u64) -> Result<Vec<Entry>, Error> {
         let deadline = Some(self.deadline);
         let before = match self.read_in.load(Ordering::Relaxed) {
-            0 => self.epoch_since(None, deadline).await?,
+            0 => self.first_epoch(from, deadline).await?,
             known => known,
         };
         let reply = self.request(Action::Read { from, limit }, READ_TIMEOUT, deadline).await?;
@@ -140,6 +151,23 @@ impl Log {
             }
             reply => Err(Error::of(reply)),
         }
+    }
+
+    /// The current epoch, for a reader that begins at `from` and does not say which history it has seen.
+    async fn first_epoch(&self, from: u64, deadline: Option<Duration>) -> Result<u64, Error> {
+        let epoch = self.epoch_since(None, deadline).await?;
+        if !is_restored(0, epoch) || !is_restored(self.read_in.load(Ordering::Relaxed), epoch) {
+            return Ok(epoch);
+        }
+        let status = self.status().await?;
+        let has_lsn = |(opened_in, first)| !is_restored(opened_in, epoch) && (first..=status.next).contains(&from);
+        if self.opened.borrow().is_some_and(has_lsn) || !is_ambiguous(from, &status) {
+            return Ok(epoch);
+        }
+        Err(Error::Invalid(format!(
+            "the log was restored from a backup, so LSN {from} may have stood for another record before: read from the \
+             start, or give `Tail::since` the epoch in which you got that LSN, which is {epoch} after the restore"
+        )))
     }
 
     /// The current epoch, unless a backup was restored since the epoch `seen`.
@@ -156,6 +184,9 @@ impl Log {
     }
 
     /// Follows the log from LSN `from` on.
+    ///
+    /// After a restore, a stored LSN may stand for another record. So on a restored log, a tail that skips records needs
+    /// [`Tail::since`], unless this `Log` has read the log since, or `from` is an LSN of its own [`Owner`].
     pub fn tail(&self, from: u64) -> Tail {
         Tail::new(self.clone(), from)
     }

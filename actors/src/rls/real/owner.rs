@@ -20,6 +20,8 @@ const QUEUE: usize = 4_096;
 pub struct Owner {
     queue: mpsc::Sender<Job>,
     next: u64,
+    /// The epoch in which it opened the log.
+    pub(super) epoch: u64,
 }
 
 /// A record on its way: a future that returns its LSN.
@@ -34,8 +36,9 @@ impl Owner {
 
     pub(crate) fn start(appender: Appender, next: u64) -> Owner {
         let (queue, jobs) = mpsc::channel(QUEUE);
+        let epoch = appender.epoch;
         tokio::spawn(appender.run(jobs));
-        Owner { queue, next }
+        Owner { queue, next, epoch }
     }
 
     /// The LSN of the next record when the log was opened. If your program keeps a state that follows from the log, read

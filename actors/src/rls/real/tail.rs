@@ -31,6 +31,7 @@ impl Tail {
     /// # Errors
     /// [`Error::Trimmed`] if records that were not returned yet are gone. Go on with [`Log::tail`] from there.
     /// [`Error::Replaced`] if a backup was restored. Records that were returned may be gone, so start over.
+    /// [`Error::Invalid`] if the log was restored earlier, and the position needs [`Tail::since`].
     pub async fn next(&mut self) -> Result<Vec<Entry>, Error> {
         loop {
             let entries = self.page(PAGE, None).await?;
@@ -43,10 +44,10 @@ impl Tail {
     /// Returns up to `limit` records; none if none come for a while.
     pub(crate) async fn page(&mut self, limit: u64, deadline: Option<Duration>) -> Result<Vec<Entry>, Error> {
         if self.epoch.is_none() {
-            self.check_history(deadline).await?;
+            self.epoch = Some(self.log.first_epoch(self.next, deadline).await?);
         }
         let reply = self.log.request(Action::Read { from: self.next, limit }, READ_TIMEOUT, deadline).await?;
-        self.check_history(deadline).await?;
+        self.epoch = Some(self.log.epoch_since(self.epoch, deadline).await?);
         match reply {
             Reply::Rows { from, records } if from == self.next => {
                 self.next += records.len() as u64;
@@ -56,18 +57,13 @@ impl Tail {
         }
     }
 
-    async fn check_history(&mut self, deadline: Option<Duration>) -> Result<(), Error> {
-        self.epoch = Some(self.log.epoch_since(self.epoch, deadline).await?);
-        Ok(())
-    }
-
-    /// The LSN of the next record. To resume after a restart, store it and pass it to [`Log::tail`].
+    /// The LSN of the next record. To resume after a restart, store it with the [`Tail::epoch`].
     pub fn position(&self) -> u64 {
         self.next
     }
 
-    /// The log's epoch at the last read. Store it with the position and pass it to [`Tail::since`], in order to notice a
-    /// restore that happens while your program is down.
+    /// The log's epoch at the last read. Store it with the position and pass it to [`Tail::since`], which tells whether
+    /// a restore has happened while your program was down.
     pub fn epoch(&self) -> Option<u64> {
         self.epoch
     }

@@ -252,6 +252,17 @@ fn reads_fail_after_a_restore_until_the_program_starts_over() {
         assert_eq!(all(&Log::new(&rig.cluster(), 0).unwrap()).await, ["first"]);
         log.open().await.unwrap();
         assert_eq!(all(&log).await, ["first"]);
+
+        // A position that a reader has stored may be from before the restore.
+        let restarted = Log::new(&rig.cluster(), 0).unwrap();
+        let owner = restarted.open().await.unwrap();
+        assert!(matches!(restarted.read(3, 1).await, Err(Error::Invalid(_))));
+        let lsn = owner.append("second").await.unwrap();
+        let mut own = restarted.tail(lsn);
+        assert_eq!(own.next().await.unwrap()[0].lsn, lsn);
+        let stranger = Log::new(&rig.cluster(), 0).unwrap();
+        assert!(matches!(stranger.tail(lsn).next().await, Err(Error::Invalid(why)) if why.contains("`Tail::since`")));
+        assert_eq!(stranger.tail(lsn).since(own.epoch().unwrap()).next().await.unwrap()[0].lsn, lsn);
     });
 }
 

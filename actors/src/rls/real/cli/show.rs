@@ -1,7 +1,7 @@
 //! The commands that read: `read`, `tail` and `status`.
 
 use super::{ReadArgs, TailArgs};
-use crate::rls::real::{Entry, Error, Log, Node, Status};
+use crate::rls::real::{Entry, Error, Log, Node, Status, is_ambiguous};
 use client::cli::{Common, Failure, bytes};
 use rls::history::is_restored;
 use serde_json::{Value, json};
@@ -53,7 +53,7 @@ pub(super) async fn tail(args: &TailArgs) -> Result<ExitCode, Failure> {
 
 /// Refuses to skip records of a restored log for a reader that does not say which history it has seen.
 fn require_unambiguous(from: u64, status: &Status) -> Result<(), Failure> {
-    if from <= status.start.max(1) || !is_restored(0, status.epoch) {
+    if !is_ambiguous(from, status) {
         return Ok(());
     }
     Err(Failure {
