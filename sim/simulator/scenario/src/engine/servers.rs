@@ -38,8 +38,8 @@ impl Engine {
                 self.judge.logs.inherit(&prepared.logs);
                 self.judge.calls.add_copy(&prepared.calls);
                 prepared.inputs.note();
-                for seen in &prepared.assertions {
-                    self.judge.inherit_assertion(seen);
+                for seen in &prepared.facts {
+                    self.judge.inherit_fact(seen);
                 }
                 if let Some(caught) = &prepared.shortage {
                     self.judge.interruption = Some(Interruption::Failed(Blame::Machine));

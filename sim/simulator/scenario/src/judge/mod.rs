@@ -384,8 +384,8 @@ impl Judge {
         Some([skipped.to_string()].into_iter().chain(misnamed).chain([Skipped::doubt(violation)]).collect())
     }
 
-    /// Takes an assertion of a set-up command. One that held tests nothing about this run.
-    pub(crate) fn inherit_assertion(&mut self, seen: &Observed) {
+    /// Takes a fact of the set-up. An assertion that held there tests nothing about this run.
+    pub(crate) fn inherit_fact(&mut self, seen: &Observed) {
         match Assertion::read(&seen.mark) {
             Some(Ok(Assertion::Always { condition: false, .. })) | None => _ = self.observe(seen),
             Some(_) => self.goals.see(&seen.mark),

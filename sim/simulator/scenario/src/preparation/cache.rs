@@ -40,7 +40,7 @@ struct Summary {
     stamp: u64,
     host_files: HostFiles,
     unsimulated: Vec<Unsimulated>,
-    assertions: Vec<Observed>,
+    facts: Vec<Observed>,
 }
 
 /// The place of one result in the cache.
@@ -74,14 +74,14 @@ impl Slot {
         }
         // Without a newer time it is only removed sooner.
         let _ = file.set_modified(SystemTime::now());
-        let Summary { inputs, host_files, unsimulated, assertions, .. } = summary;
-        let mut prepared = Prepared { disks, host_files, inputs, assertions, ..Prepared::default() };
+        let Summary { inputs, host_files, unsimulated, facts, .. } = summary;
+        let mut prepared = Prepared { disks, host_files, inputs, facts, ..Prepared::default() };
         prepared.calls.unsimulated = unsimulated;
         Some(prepared)
     }
 
     pub fn store(&self, prepared: &Prepared) -> Option<()> {
-        let Prepared { disks, host_files, logs, calls, inputs, assertions, shortage } = prepared;
+        let Prepared { disks, host_files, logs, calls, inputs, facts, shortage } = prepared;
         // The load of this machine has had a part in the first two.
         if shortage.is_some() || logs.unproved_loops().next().is_some() || !inputs.are_complete() {
             return None;
@@ -91,7 +91,7 @@ impl Slot {
             stamp: stamp(inputs),
             host_files: host_files.clone(),
             unsimulated: calls.unsimulated.clone(),
-            assertions: assertions.clone(),
+            facts: facts.clone(),
         });
         let summary = summary.ok()?;
         let room = ENTRY_BYTES_MAX.checked_sub(MAGIC.len() + 2 * size_of::<u64>() + summary.len())?;

@@ -27,7 +27,7 @@ pub(super) struct Stage<'a> {
     /// The commands that are still running.
     commands: BTreeSet<ProcessId>,
     servers: BTreeSet<ProcessId>,
-    pub assertions: Vec<Observed>,
+    pub facts: Vec<Observed>,
     pub shortage: Option<Caught>,
 }
 
@@ -40,15 +40,7 @@ impl<'a> Stage<'a> {
         }
         world.back_off_restarts(servers, TIME_MAX);
         let [commands, servers] = [commands, servers].map(|nodes| processes_on(&world, nodes));
-        Stage {
-            world,
-            logs: NodeLogs::default(),
-            host_files,
-            commands,
-            servers,
-            assertions: Vec::new(),
-            shortage: None,
-        }
+        Stage { world, logs: NodeLogs::default(), host_files, commands, servers, facts: Vec::new(), shortage: None }
     }
 
     /// Runs until the commands have ended, and the servers that are awaited are healthy.
@@ -127,8 +119,9 @@ impl<'a> Stage<'a> {
                 self.commands.remove(&seen.process);
             } else if seen.mark.kind == host_files::MARK {
                 self.host_files.see(&seen.mark);
-            } else if is_meant_as_assertion(&seen.mark) {
-                self.assertions.push(Observed { at: Time::ZERO, event: 0, ..seen });
+            } else if is_meant_as_assertion(&seen.mark) || seen.mark.kind == "delivery.sent" {
+                // A message may be on a disk, so a run may receive it. It is not due, because the servers were stopped.
+                self.facts.push(Observed { at: Time::ZERO, event: 0, ..seen });
             }
         }
         Ok(())

@@ -45,7 +45,7 @@ pub(super) fn run_all(cluster: &Scenario, knobs: &[Knobs]) -> Result<Prepared, P
             stage.run()?;
             waves.iter().try_for_each(|wave| if is_ordered { stage.stop_or_kill(wave) } else { stage.stop(wave) })
         });
-        prepared.assertions.append(&mut stage.assertions);
+        prepared.facts.append(&mut stage.facts);
         if let Some(caught) = stage.shortage {
             return Ok(Prepared { shortage: Some(caught), ..Prepared::default() });
         } else if let Err(why) = ran {

@@ -23,8 +23,9 @@ pub(crate) struct Prepared {
     pub logs: NodeLogs,
     pub calls: CallLog,
     pub inputs: SharedInputs,
-    /// The assertions that were stated meanwhile, and the facts that resemble one. Each run begins with them.
-    pub assertions: Vec<Observed>,
+    /// The assertions that were stated meanwhile, the facts that resemble one, and the messages that were sent. Each run
+    /// begins with them.
+    pub facts: Vec<Observed>,
     /// Why this machine could not run the commands. That is no mistake of the scenario, so each run reports it.
     pub shortage: Option<Caught>,
 }

@@ -55,6 +55,22 @@ fn a_set_up_command_waits_for_health_and_follows_a_migration() {
 }
 
 #[test]
+fn a_run_may_receive_what_was_sent_during_the_first_start() {
+    let Some(project) = stack(
+        r#"[program.web]
+        command = '''
+            test -e ids || { echo '{"kind": "delivery.sent", "message": "7"}' > /dev/facts; echo 7 > ids; }
+            sleep 1000'''
+        step = 'grep -qx {{step.id}} ids || echo {{step.id}} >> ids'
+        finally.received = 'cat ids'
+        depends_on = 'db'"#,
+    ) else {
+        return;
+    };
+    project.expect(Exit::Passed, "run @/test.toml --seed 0");
+}
+
+#[test]
 fn a_start_that_cannot_work_is_explained() {
     let server = |keys: &str| format!("[program.db]\ncommand = 'sleep 1000'\n{keys}");
     for (scenario, phrase) in [
