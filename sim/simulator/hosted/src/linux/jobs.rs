@@ -335,7 +335,10 @@ impl Os {
                 self.report_final_check(attempt, failure.or_else(outage));
             }
             (Job::Health(checks), failure) => self.end_health_check(checks, failure.is_none()),
-            (Job::Step { id, .. }, None) => self.complete_step(id, attempt.replies.refusal().as_ref()),
+            (Job::Step { id, command, .. }, None) => {
+                let refusal = attempt.replies.refusal().or_else(|| attempt.replies.hidden_refusal(&command));
+                self.complete_step(id, refusal.as_ref());
+            }
             (Job::Step { id, command, failures }, Some(status)) => {
                 self.print(format!("stormproof: step {id} will be retried: {status}\n").as_bytes());
                 let at = self.outside.now + wait_after(failures);

@@ -1,5 +1,6 @@
 //! Finds the error replies that a `step` or a `finally` got. `curl`, `redis-cli` and many scripts exit with 0 after one.
 
+use crate::shell;
 use scenario::wire::{self, Frame, Meaning};
 use std::collections::BTreeMap;
 use std::net::SocketAddr;
@@ -7,6 +8,8 @@ use std::net::SocketAddr;
 /// Later bytes of a stream are not looked at.
 const STREAM_MAX: usize = 4 << 20;
 const SHOWN_CHARS: usize = 120;
+/// The first bytes of a client of TLS, and of HTTP/2.
+const OPAQUE_STARTS: [&[u8]; 2] = [b"\x16\x03", b"PRI * HTTP/2"];
 
 /// The local and the remote address of a connection.
 pub(super) type Ends = (SocketAddr, SocketAddr);
@@ -30,14 +33,20 @@ struct Streams {
 
 /// An error reply that nothing has made up for.
 pub(super) struct Refusal {
-    reply: String,
+    /// `None` if the reply cannot be read.
+    reply: Option<String>,
     /// Whether the state of the server is the reason, and not the request.
     pub is_outage: bool,
 }
 
 impl std::fmt::Display for Refusal {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        write!(f, "it got the reply {:.SHOWN_CHARS$}", self.reply)
+        match &self.reply {
+            Some(reply) => write!(f, "it got the reply {reply:.SHOWN_CHARS$}"),
+            None => f.write_str(
+                "`curl` exits with 0 after an HTTP error, which TLS, HTTP/2 or a Unix socket hides here: add `-f` to it",
+            ),
+        }
     }
 }
 
@@ -62,6 +71,16 @@ impl Replies {
         reads.entry(received.len()).or_insert(self.reads);
     }
 
+    /// Nothing tells whether the command has succeeded if neither it nor the simulator can see the status of a reply.
+    pub fn hidden_refusal(&self, command: &str) -> Option<Refusal> {
+        let is_opaque = |it: &Streams| {
+            OPAQUE_STARTS.iter().any(|start| it.sent.starts_with(start))
+                || it.received.starts_with(b"HTTP/1.1 101") && it.sent.windows(12).any(|it| it == b"Upgrade: h2c")
+        };
+        let is_hidden = self.connections.values().any(is_opaque) || command.contains("-unix-socket");
+        (is_hidden && shell::overlooks_http_errors(command)).then_some(Refusal { reply: None, is_outage: false })
+    }
+
     /// An outage comes first, because it may be the reason for a rejection.
     pub fn refusal(&self) -> Option<Refusal> {
         let decoded =
@@ -74,7 +93,7 @@ impl Replies {
         all.sort_by_key(|exchange| exchange.read);
         let open = (0..all.len()).filter(|at| !all[*at].is_done() && !is_made_up_for(&all, *at));
         let reply = open.map(|at| all[at].reply).min_by_key(|reply| reply.meaning != Meaning::Unavailable)?;
-        Some(Refusal { reply: reply.text.clone(), is_outage: reply.meaning == Meaning::Unavailable })
+        Some(Refusal { reply: Some(reply.text.clone()), is_outage: reply.meaning == Meaning::Unavailable })
     }
 }
 
@@ -150,6 +169,25 @@ mod tests {
             let apart = Vec::from_iter(lines.split(',').map(http));
             let kept_alive: (String, String) = apart.iter().cloned().unzip();
             assert_eq!([verdict(&apart), verdict(&[kept_alive])], [expected; 2], "{lines}");
+        }
+    }
+
+    #[test]
+    fn curl_must_look_at_a_status_that_the_simulator_cannot_see() {
+        let is_refused = |sent: &[u8], command| {
+            let mut replies = Replies::default();
+            let address = SocketAddr::from(([10, 0, 0, 1], 80));
+            replies.add_sent((address, address), sent);
+            replies.hidden_refusal(command).is_some()
+        };
+        let tls = b"\x16\x03\x01";
+        assert!(is_refused(tls, "curl -sk $API -d id=1") && is_refused(tls, "sleep 1 && /bin/curl --fail-early $API"));
+        assert!(is_refused(b"PRI * HTTP/2.0", "curl web") && is_refused(b"", "curl --unix-socket s web"));
+        assert!(!is_refused(b"GET / HTTP/1.1", "curl web"));
+        for careful in
+            ["curl -fsS $API", "curl $API | grep -q ok", "test $(curl $API) = ok", "curl $API || :", "./client"]
+        {
+            assert!(!is_refused(tls, careful), "{careful}");
         }
     }
 

@@ -34,6 +34,15 @@ impl<'a> Stage<'a> {
         }
     }
 
+    /// Whether it is a `curl` whose exit code and output ignore the status of the reply.
+    pub fn ignores_status(&self) -> bool {
+        let heeds_status = |word: &&str| match word.strip_prefix("--") {
+            Some(long) => matches!(long, "fail" | "fail-with-body" | "write-out" | "config"),
+            None => word.starts_with('-') && word.contains(['f', 'w', 'K']),
+        };
+        self.name() == "curl" && !self.words().iter().any(heeds_status)
+    }
+
     pub fn may_fail(&self) -> bool {
         matches!(self.words(), ["command", "-v" | "-V", ..] | ["type" | "which", ..])
             || self.is_silenced && !self.is_check() && FILE_TOOLS.split(' ').any(|tool| tool == self.name())

@@ -36,6 +36,12 @@ pub fn relies_on(script: &str, program: &str) -> bool {
     Guards::of(script, &syntax::parse(script).unwrap_or_default()).untested.contains(name)
 }
 
+/// Whether the script runs `curl` and would not notice an HTTP error. It may look at output that goes to a pipe or a
+/// substitution.
+pub fn overlooks_http_errors(script: &str) -> bool {
+    Guards::of(script, &syntax::parse(script).unwrap_or_default()).overlooks_http_errors
+}
+
 /// Any text can be guarded, and loses nothing by that.
 pub fn fuzz_shell(bytes: &[u8]) {
     let script = String::from_utf8_lossy(bytes);
@@ -78,6 +84,7 @@ struct Guards<'a> {
     excused: BTreeSet<&'a str>,
     /// The names of those whose exit code nothing looks at.
     untested: BTreeSet<&'a str>,
+    overlooks_http_errors: bool,
     /// These come last, when it is known where they are called.
     functions: Vec<(&'a str, &'a Stage<'a>)>,
 }
@@ -177,6 +184,7 @@ impl<'a> Guards<'a> {
     }
 
     fn simple(&mut self, stage: &Stage<'a>, place: Place) {
+        self.overlooks_http_errors |= stage.ignores_status() && !place.is_excused && !place.is_dropped;
         if place.is_excused {
             self.excused.insert(stage.name());
         } else if !place.is_result {

@@ -78,6 +78,12 @@ while True:
     shop("503 200").says(Exit::Passed, RUN, &["delivery.acked 2,", "delivery.received 3,"]);
     shop("200 503").says(Exit::NotConverged, RUN, &["is not acknowledged: it got the reply HTTP 503"]);
     shop("404").says(Exit::Usage, SWEEP, &["no step of client-0 is acknowledged", "HTTP 404"]);
+
+    let command = format!("command = '{PYTHON} -S web.py 200'\nfinally.received = 'cat ids'");
+    let step = "step = 'curl -s --unix-socket /dev/shm/s web/{{step.id}}'";
+    let local = web.replace("('', 8000)", "'/dev/shm/s', family=socket.AF_UNIX");
+    let hidden = Project::of(&format!("{LIMITS}[program.web]\n{command}\n{step}")).with("web.py", &local);
+    hidden.says(Exit::Usage, SWEEP, &["no step of web-0 is acknowledged", "add `-f`"]);
 }
 
 #[test]
