@@ -50,6 +50,7 @@ pub use failure::panics::{Interruption, Unwound};
 pub use failure::undecided::how_to_decide;
 pub use failure::{exit, foreign, panics, places};
 pub use file::container::plain_words;
+pub use file::mask::Mask;
 pub use file::model::{FaultEntry, NodeGroup, check_checkpoint_setting, checkpoint_store};
 pub use file::{Scenario, diagnostic, schema, stamp};
 pub use judge::tested::Tested;

@@ -34,7 +34,7 @@ const CODE_LINES: u32 = 3;
 
 /// Renders the page.
 pub fn html(report: &Report) -> String {
-    render(report, &data(report))
+    render(report, data(report))
 }
 
 /// Renders the page with a story on its first screen.
@@ -43,16 +43,17 @@ pub fn html_with_story(report: &Report, story: &Story) -> String {
     data["replay"] = report.failing.verdict.replay().into();
     data["story"] = story.page_data(report);
     data["blame"] = json!(story.blame().map(|blame| json!({ "label": blame.label(), "culprit": blame.culprit() })));
-    render(report, &data)
+    render(report, data)
 }
 
-fn render(report: &Report, data: &Value) -> String {
+fn render(report: &Report, mut data: Value) -> String {
+    report.mask.apply_in(&mut data);
     let title = format!("{} (seed {})", report.title, report.failing.verdict.seed);
     let values = [
         ("{{title}}", output::escape_html(&title)),
         ("{{style}}", STYLE.to_owned()),
         ("{{script}}", SCRIPTS.join("\n")),
-        ("{{data}}", embeddable(data)),
+        ("{{data}}", embeddable(&data)),
     ];
     // A single pass, so that placeholder names inside a value are not replaced.
     let mut page = String::with_capacity(PAGE.len() + values.iter().map(|(_, value)| value.len()).sum::<usize>());

@@ -14,7 +14,7 @@ use crate::sites::{self, Site};
 use contract::Time;
 use contract::plan::Plan;
 use scenario::engine::{Alarm, End, Ended, Phase};
-use scenario::{Blame, Drawn, Exit, Registry, Scenario};
+use scenario::{Blame, Drawn, Exit, Mask, Registry, Scenario};
 use std::sync::{Mutex, MutexGuard, PoisonError};
 
 /// An explained run.
@@ -43,6 +43,8 @@ pub struct Report {
     pub passing: Option<Passing>,
     /// Why no passing run was found, if one was searched for.
     pub alone: Option<String>,
+    /// Hides the scenario's secrets in all that is rendered.
+    pub mask: Mask,
     /// The first pass over executables, which saves their story another one.
     course: Mutex<Option<Course>>,
 }
@@ -181,6 +183,7 @@ impl Report {
             sites,
             passing: None,
             alone,
+            mask: scenario.mask(),
             course: Mutex::new(course),
         }
     }

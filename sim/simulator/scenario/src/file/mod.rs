@@ -17,6 +17,7 @@ pub mod keys;
 pub mod knob;
 mod like;
 mod load;
+pub(crate) mod mask;
 pub(crate) mod model;
 mod origin;
 mod outside;

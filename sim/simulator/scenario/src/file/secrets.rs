@@ -3,6 +3,7 @@
 //! They are filled in only when a plan is built. So no scenario that is written again, such as a shrunk one, has them.
 
 use super::executable::{bases, locate, reject};
+use super::mask::Mask;
 use super::reader::Section;
 use crate::file::Scenario;
 use crate::programs::template;
@@ -56,17 +57,7 @@ impl Scenario {
     pub(super) fn with_secrets(&self, spec: &Arc<ProgramSpec>) -> Arc<ProgramSpec> {
         let Some(secrets) = &self.secrets else { return Arc::clone(spec) };
         let mut spec = ProgramSpec::clone(spec);
-        let mut texts = Vec::from_iter(spec.args.iter_mut().chain(spec.env.values_mut()));
-        texts.extend(
-            spec.files.values_mut().filter_map(|it| if let Contents::Template(text) = it { Some(text) } else { None }),
-        );
-        if let Some(executable) = spec.executable.as_mut().map(Arc::make_mut) {
-            let application = &mut executable.application;
-            texts.extend(if let Main::Command(command) = &mut application.main { Some(command) } else { None });
-            texts.extend(application.step.iter_mut().chain(&mut executable.start.health));
-            texts.extend(application.finally.iter_mut().map(|check| &mut check.command));
-        }
-        for text in texts {
+        for text in texts_of(&mut spec) {
             // An unknown name was rejected when the scenario was read.
             if let Ok(filled) = template::fill_secrets(text, &secrets.values) {
                 *text = filled;
@@ -74,4 +65,29 @@ impl Scenario {
         }
         Arc::new(spec)
     }
+
+    /// What hides this scenario's secrets in a text.
+    pub fn mask(&self) -> Mask {
+        let Some(secrets) = &self.secrets else { return Mask::default() };
+        let mut public = Vec::from_iter(self.groups.iter().map(|group| group.role.name.to_owned()));
+        for program in self.groups.iter().filter_map(|group| group.program.as_ref()) {
+            public.extend(texts_of(&mut ProgramSpec::clone(&program.spec)).into_iter().map(std::mem::take));
+        }
+        Mask::of(secrets.values.values(), |value| public.iter().any(|text| text.contains(value)))
+    }
+}
+
+/// The texts that may have placeholders.
+fn texts_of(spec: &mut ProgramSpec) -> Vec<&mut String> {
+    let mut texts = Vec::from_iter(spec.args.iter_mut().chain(spec.env.values_mut()));
+    texts.extend(
+        spec.files.values_mut().filter_map(|it| if let Contents::Template(text) = it { Some(text) } else { None }),
+    );
+    if let Some(executable) = spec.executable.as_mut().map(Arc::make_mut) {
+        let application = &mut executable.application;
+        texts.extend(if let Main::Command(command) = &mut application.main { Some(command) } else { None });
+        texts.extend(application.step.iter_mut().chain(&mut executable.start.health));
+        texts.extend(application.finally.iter_mut().map(|check| &mut check.command));
+    }
+    texts
 }

@@ -53,9 +53,8 @@ pub(super) fn run_all(cluster: &Scenario, knobs: &[Knobs]) -> Result<Prepared, P
             let what = what.as_deref().unwrap_or("first start of the servers");
             let headline = format!("the {what} in {} has failed: {why}", cluster.path);
             let gaps = prepared.calls.unsimulated.iter().map(|answer| format!("not simulated: {answer}")).collect();
-            return Err(PlanError(
-                [vec![headline], stage.logs.last_lines(stage.world.plan()), gaps].concat().join("\n"),
-            ));
+            let lines = [vec![headline], stage.logs.last_lines(stage.world.plan()), gaps].concat();
+            return Err(PlanError(cluster.mask().applied_to(lines.join("\n"))));
         }
         prepared.logs.inherit(&stage.logs);
         prepared.disks.extend(commands.iter().chain(&servers).map(|node| (*node, stage.world.disk_template(*node))));

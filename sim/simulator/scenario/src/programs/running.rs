@@ -23,7 +23,7 @@ pub struct ErrorExit {
     /// How it ended, as in `exit code 1`.
     status: String,
     /// The lines of its output that say why, or the error that its main function returned.
-    output: Vec<String>,
+    pub(crate) output: Vec<String>,
 }
 
 /// The state of the slice that is running.

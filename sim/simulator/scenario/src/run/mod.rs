@@ -144,6 +144,7 @@ impl Scenario {
         }
         verdict.excuses.clone_from(&warnings);
         verdict.warnings.splice(0..0, warnings);
+        verdict.hide(&self.mask());
         Finished { verdict, world, judge }
     }
 }

@@ -46,7 +46,9 @@ impl Scenario {
         }
         let gaps = run.verdict.unsimulated.iter().map(|gap| format!("not simulated: {gap}")).collect();
         let (logs, plan) = (&run.judge.logs, run.world.plan());
-        Ok(Rehearsal::Broken([causes, logs.missed_ports(plan), logs.last_lines(plan), gaps].concat()))
+        let mut lines = [causes, logs.missed_ports(plan), logs.last_lines(plan), gaps].concat();
+        self.mask().apply(&mut lines);
+        Ok(Rehearsal::Broken(lines))
     }
 }
 

@@ -12,6 +12,7 @@ pub use points::Points;
 
 use crate::failure::blame::Blame;
 use crate::failure::exit::Exit;
+use crate::file::mask::Mask;
 use crate::file::stamp::Stamp;
 use crate::file::{Fork, Strategy, fork};
 use crate::judge::tested::Tested;
@@ -183,6 +184,12 @@ impl Verdict {
             }
         }
         self
+    }
+
+    /// Hides secrets in the texts that quote what programs have printed.
+    pub(crate) fn hide(&mut self, mask: &Mask) {
+        mask.apply(self.signature.iter_mut().chain(&mut self.facts).chain(&mut self.warnings));
+        mask.apply(self.error_exits.iter_mut().flat_map(|exit| &mut exit.output));
     }
 
     /// The verdict of a run that differed when it was repeated.

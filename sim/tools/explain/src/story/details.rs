@@ -26,7 +26,8 @@ pub fn text_around(report: &Report, story: &[String]) -> String {
 }
 
 pub(super) fn text_with_replay(report: &Report, story: &[String], replay: &str) -> String {
-    format!("{}replay: {replay}\n", fmt::from_fn(|out| write_report(out, report, story)))
+    let text = fmt::from_fn(|out| write_report(out, report, story)).to_string();
+    format!("{}replay: {replay}\n", report.mask.applied_to(text))
 }
 
 fn write_report(out: &mut Formatter<'_>, report: &Report, story: &[String]) -> fmt::Result {

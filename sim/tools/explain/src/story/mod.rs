@@ -212,6 +212,7 @@ impl Story {
         }
         lines.extend(self.unsimulated.iter().map(|gap| screen::printable(&format!("Not simulated: {gap}"))));
         lines.extend(self.comparison().iter().map(|line| screen::cut(line, screen::WIDTH)));
+        report.mask.apply(&mut lines);
         (lines, ends)
     }
 

@@ -9,8 +9,8 @@
 use contract::NodeId;
 use contract::plan::Plan;
 use kernel::World;
-use scenario::Scenario;
 use scenario::engine::Ended;
+use scenario::{Mask, Scenario};
 use std::fs::{self, File};
 use std::io::{self, Seek, Write};
 use std::path::{Component, Path, PathBuf};
@@ -39,7 +39,7 @@ pub(super) fn write(folder: &Path, scenario: &Scenario, ended: &mut Ended) -> io
                 log += &format!("# {path:?} is missing from disk/: {error}\n");
             }
         }
-        fs::write(home.join("output.log"), log)?;
+        fs::write(home.join("output.log"), given.mask.applied_to(log))?;
         names += &format!("{name}\n");
     }
     if scenario.has_executables() {
@@ -62,6 +62,7 @@ struct Given {
     filled: Vec<Arc<[u8]>>,
     /// The project and the mounts.
     folders: Vec<PathBuf>,
+    mask: Mask,
 }
 
 impl Given {
@@ -76,7 +77,7 @@ impl Given {
             filled.extend(copied.map(|(_, bytes)| Arc::clone(bytes)));
         }
         let folders = scenario.input_folders().into_iter().map(Path::to_owned).collect();
-        Given { files: scenario.input_files(), filled, folders }
+        Given { files: scenario.input_files(), filled, folders, mask: scenario.mask() }
     }
 
     /// Whether a file on a node's disk is one of them, unchanged.
@@ -105,13 +106,16 @@ fn copy(world: &World, node: NodeId, path: &str, len: u64, disk: &Path, given: &
     if !bytes.is_empty() && given.has(Path::new(relative), &bytes) {
         return Err(io::Error::other("it equals a file that the scenario gave to a node"));
     }
+    // A binary file stays as it is, because a database could not open it otherwise.
+    let bytes =
+        String::from_utf8(bytes).map_or_else(|it| it.into_bytes(), |text| given.mask.applied_to(text).into_bytes());
     fs::create_dir_all(target.parent().unwrap_or(disk))?;
     let mut file = File::create_new(target)?;
     // Databases preallocate large logs, which stay sparse this way.
     for block in bytes.chunks(BLOCK_BYTES) {
         if *block == [0; BLOCK_BYTES] { file.seek_relative(BLOCK_BYTES as i64)? } else { file.write_all(block)? }
     }
-    file.set_len(len)
+    file.set_len(bytes.len() as u64)
 }
 
 fn is_below(path: &str) -> bool {

@@ -219,6 +219,32 @@ fn a_refused_resumption_leaves_the_report() {
 }
 
 #[test]
+fn no_report_has_a_secret_that_a_node_has_printed_sent_or_written() {
+    if skip::lacks("busybox") {
+        return;
+    }
+    let project = Project::of(
+        r#"secrets = 'private'
+        limits = { requests = 1, watch = '1s' }
+        env.KEY = '{{secret.KEY}}'
+        program.client.step = 'echo "{{step.id}} $KEY $KEY $KEY $KEY $KEY $KEY $KEY $KEY" | busybox nc web 80'
+        [program.web]
+        command = 'test -e once || { touch once; echo "no $KEY"; exit 1; }; busybox nc -ll -p 80 -e sh -c "head -n 1 >>got"'
+        finally = 'cat got; false'"#,
+    );
+    let project = project.with("private", "KEY = 'correct-horse'");
+    let mut said = project.expect(Exit::Violated, "sweep @/test.toml --seeds 1..2 --out @/out --junit @/out/junit.xml");
+    for form in ["--text --perfetto @/out/trace.json", "--json", "--out @/out/page.html"] {
+        said += &project.expect(Exit::Violated, &format!("explain @/test.toml --seed 1 {form}"));
+    }
+    assert!(said.contains("***") && !said.contains("corr"), "{said}");
+    for path in paths(&project.0.path().join("out")) {
+        assert!(!String::from_utf8_lossy(&fs::read(&path).unwrap_or_default()).contains("correct-"), "{path:?}");
+    }
+    assert!(fs::read_to_string(failure(&project).join("web-0/disk/got")).unwrap().ends_with(" *** ***\n"));
+}
+
+#[test]
 fn the_folder_can_be_uploaded_and_has_no_private_file() {
     let project = Project::of(
         r#"project = '.'

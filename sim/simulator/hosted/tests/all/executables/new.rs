@@ -32,7 +32,7 @@ fn a_release_reaches_the_service_that_new_has_added() {
 }
 
 #[test]
-fn a_secret_reaches_every_text_of_a_node_but_no_shrunk_file() {
+fn a_secret_reaches_every_text_of_a_node_but_no_verdict_or_shrunk_file() {
     let scenario = "secrets = 'private'
         limits = { requests = 1, watch = '1s' }
         env.A = '{{secret.WORD}}'
@@ -53,10 +53,8 @@ fn a_secret_reaches_every_text_of_a_node_but_no_shrunk_file() {
     let mut project = project;
     for word in ["hunter1", "hunter{{node.name}}"] {
         project = project.with("private", &format!("WORD = '{word}'"));
-        let expected = format!("got {word}, {word}, {word}, {word}, {{{{secret.WORD}}}}");
-        project.says(Exit::Violated, "run @/test.toml --seed 0", &[&expected]);
+        project.says(Exit::Violated, "run @/test.toml --seed 0", &["got ***, ***, ***, ***, {{secret.WORD}}"]);
     }
-    let project = project.with("test.toml", &scenario.replace("echo \"got", ": \"got"));
     project.expect(Exit::Passed, "shrink @/test.toml --seed 0 --time 1s --out @/small.toml");
     assert!(!fs::read_to_string(project.0.path().join("small.toml")).unwrap().contains("hunter"));
     project.says(Exit::Violated, "replay @/small.toml", &["it still fails the same way"]);
