@@ -13,7 +13,7 @@ use contract::disk::{Space, Stat, Storage};
 use contract::{DiskError, Duration, File, Open};
 use reclaim::Reclaimer;
 use rustix::fd::OwnedFd;
-use rustix::fs::{AtFlags, CWD, Dir, FallocateFlags, FileType, FlockOperation, Mode, OFlags};
+use rustix::fs::{AtFlags, CWD, Dir, FileType, FlockOperation, Mode, OFlags};
 use rustix::io::{Errno, retry_on_intr};
 use std::collections::BTreeMap;
 use std::io;
@@ -272,7 +272,7 @@ impl Storage for DirStorage {
 
     fn truncate(&mut self, file: File, len: u64) -> Result<(), DiskError> {
         self.device(Call::Change, |disk| match disk.file(file)? {
-            open if open.writable => resize(&open.fd, len),
+            open if open.writable => rustix::fs::ftruncate(&open.fd, len),
             _ => Err(Errno::BADF),
         })
     }
@@ -377,20 +377,6 @@ fn relative(path: &str) -> Result<String, DiskError> {
         return Err(DiskError::Invalid);
     }
     Ok(if names.is_empty() { ".".to_owned() } else { names.join("/") })
-}
-
-/// Reserves the space that a file gains, as the simulator does. A later write into a hole could find the disk full.
-fn resize(fd: &OwnedFd, len: u64) -> Result<(), Errno> {
-    let old = rustix::fs::fstat(fd)?.st_size.unsigned_abs();
-    if len <= old {
-        return rustix::fs::ftruncate(fd, len);
-    }
-    match rustix::fs::fallocate(fd, FallocateFlags::empty(), old, len - old) {
-        Ok(()) => Ok(()),
-        Err(Errno::OPNOTSUPP) => rustix::fs::ftruncate(fd, len),
-        // It may have grown in part.
-        Err(errno) => rustix::fs::ftruncate(fd, old).and(Err(errno)),
-    }
 }
 
 /// The contract promises that a short write is at least one byte; a device that takes none has failed.

@@ -42,15 +42,6 @@ fn opening_follows_the_mode() {
 }
 
 #[test]
-fn a_file_that_is_extended_takes_its_space_at_once() {
-    let (dir, mut disk) = disk();
-    let file = write_file(&mut disk, "f", b"head");
-    disk.truncate(file, 1 << 20).unwrap();
-    let stat = rustix::fs::stat(dir.path().join("f")).unwrap();
-    assert!(stat.st_size == 1 << 20 && stat.st_blocks * 512 >= 1 << 20, "{stat:?}");
-}
-
-#[test]
 fn appending_and_writing_at_an_offset_do_not_disturb_each_other() {
     let (_dir, mut disk) = disk();
     let file = write_file(&mut disk, "f", b"0123456789");
