@@ -59,6 +59,18 @@ impl Mask {
         pieces.join(CUT)
     }
 
+    /// For a summary of `source`, which leaves out numbers and brackets, and so may keep only the beginning of a secret.
+    pub(crate) fn apply_to_summary(&self, summary: &mut String, source: &[String]) {
+        for form in self.forms.iter().filter(|form| source.iter().any(|line| line.contains(*form))) {
+            let mut beginnings =
+                (PART_BYTES_MIN..=form.len().min(summary.len())).rev().filter_map(|len| form.get(..len));
+            if let Some(beginning) = beginnings.find(|it| summary.contains(it)) {
+                *summary = summary.replace(beginning, HIDDEN);
+            }
+        }
+        self.apply([summary]);
+    }
+
     /// Applies it to each of the texts.
     pub fn apply<'a>(&self, texts: impl IntoIterator<Item = &'a mut String>) {
         for text in texts {

@@ -188,7 +188,10 @@ impl Verdict {
 
     /// Hides secrets in the texts that quote what programs have printed.
     pub(crate) fn hide(&mut self, mask: &Mask) {
-        mask.apply(self.signature.iter_mut().chain(&mut self.facts).chain(&mut self.warnings));
+        if let Some(signature) = &mut self.signature {
+            mask.apply_to_summary(signature, &self.facts);
+        }
+        mask.apply(self.facts.iter_mut().chain(&mut self.warnings));
         mask.apply(self.error_exits.iter_mut().flat_map(|exit| &mut exit.output));
     }
 
