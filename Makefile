@@ -210,7 +210,7 @@ $(RELEASED_PROGRAM):
 defects: ## Measures how soon each planted defect is found, and writes target/defects-table.md; half an hour, resumable.
 	cargo build --quiet --release --locked && tests/defects.sh $(TARGET)/release/stormproof $(TARGET)/defects.jsonl
 
-outside-bugs: ## Finds reported bugs of published crates, or only of CRATES, and prints the book's table; needs Python 3.11 and a C compiler.
+outside-bugs: ## Finds reported bugs of published crates, or only of CRATES, and prints how many seeds find each; needs Python 3.11 and a C compiler.
 	python3 -B tests/outside/table.py $(CRATES)
 
 outside-newest: ## Checks that a program with threads repeats its runs, and sweeps the newest versions of those crates.
