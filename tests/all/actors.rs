@@ -225,11 +225,11 @@ fn a_setting_takes_text_and_a_fact_a_signed_number() {
     let scenario = Scenario::parse("till.toml", &file, &registry).unwrap();
     let scenario = Scenario::parse("till.toml", &scenario.text(), &registry).unwrap();
     let ended = scenario.engine(&scenario.draw(0, 1, false).unwrap(), &registry).recording().run();
-    let mark = &ended.history.iter().find(|seen| seen.mark.kind == "till.paid").unwrap().mark;
-    let json = serde_json::to_vec(mark).unwrap();
-    for mark in [mark.clone(), serde_json::from_slice(&json).unwrap(), oracles::parse_fact(&json).unwrap()] {
+    let fact = &ended.history.iter().find(|seen| seen.mark.kind == "till.paid").unwrap().mark;
+    let json = serde_json::to_vec(fact).unwrap();
+    for fact in [fact.clone(), serde_json::from_slice(&json).unwrap(), oracles::parse_fact(&json).unwrap()] {
         let paid = Fact::Paid { amount: -5, currency: "1..5 \"€\"".to_owned() };
-        assert_eq!(<Fact as stormproof::actor::Facts>::read(&mark), Some(Ok(paid)));
+        assert_eq!(<Fact as stormproof::actor::Facts>::read(&fact), Some(Ok(paid)));
     }
     assert!(Value::from(-1) < Value::from(0) && Value::from(5_i64) == serde_json::from_str("5").unwrap());
     let refused = Scenario::parse("till.toml", &text(&["payer"], "currency = 5", ""), &registry).err().unwrap();

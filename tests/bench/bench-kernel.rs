@@ -114,14 +114,14 @@ fn bench_short(options: &Options) -> anyhow::Result<Report> {
 fn bench_quorum(options: &Options) -> anyhow::Result<Report> {
     let start = Instant::now();
     let mut world = World::new(Arc::new(quorum::plan(options.appends)), &settings(Span::millis(1, 10)), options.seed);
-    let (mut marks, mut limit, mut crashes) = (Vec::new(), Time::ZERO, 0);
+    let (mut facts, mut limit, mut crashes) = (Vec::new(), Time::ZERO, 0);
     loop {
         limit = limit + Duration::from_millis(5);
         let progress = world.run_until(limit);
-        marks.clear();
-        world.take_marks(&mut marks);
-        for mark in marks.iter().filter(|seen| seen.mark.kind == "bench.answered") {
-            if mark.mark.number("count") < Some(options.appends) {
+        facts.clear();
+        world.take_facts(&mut facts);
+        for fact in facts.iter().filter(|seen| seen.mark.kind == "bench.answered") {
+            if fact.mark.number("count") < Some(options.appends) {
                 crashes += 1;
                 world.crash(ProcessId(1 + crashes % 2), Duration::from_millis(20));
             }
@@ -131,7 +131,7 @@ fn bench_quorum(options: &Options) -> anyhow::Result<Report> {
         }
     }
     let nanos = start.elapsed().as_nanos();
-    let wanted = (options.appends - 1) / quorum::MARK_EVERY;
+    let wanted = (options.appends - 1) / quorum::FACT_EVERY;
     ensure!(u64::from(crashes) == wanted, "{crashes} crashes instead of {wanted}");
     let logs: Vec<_> = (0..3).map(|node| world.read_file(NodeId(node), quorum::LOG)).collect();
     let bytes = options.appends as usize * quorum::RECORD_BYTES;

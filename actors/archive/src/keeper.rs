@@ -20,7 +20,7 @@ use atproto::stream::parts::{self, Joiner};
 use atproto::wire::Frame;
 use atproto::wire::frame::{Notice, StreamError};
 use component::{Ctx, Facts, Reply, Service, To, once};
-use contract::mark::Meaning;
+use contract::fact::Meaning;
 use contract::{Blob, Duration, Halt, Time, mark};
 use log::Failure;
 use std::sync::Arc;
@@ -321,7 +321,7 @@ fn took(seq: u64, bytes: &[u8], ctx: &mut Ctx<'_, impl Service>) {
     let took = Fact::Took { seq, did, kind: kind(&frame).to_owned(), commit, records, tree };
     match &frame {
         Frame::Commit(event) if rules::is_repair(&frame) => {
-            ctx.mark(took.into_mark().with(REPAIRED_TO, event.rev.to_owned()));
+            ctx.mark(took.into_fact().with(REPAIRED_TO, event.rev.to_owned()));
         }
         _ => ctx.emit(took),
     }

@@ -11,7 +11,7 @@
 use crate::fact::Fact;
 use crate::objects::{Answer, Ask};
 use component::{Call, Ctx, Service};
-use contract::mark::Meaning;
+use contract::fact::Meaning;
 use contract::{Blob, Disk, DiskError, Duration, Halt, limit, mark};
 use log::{Failure, Name, Names, Reserve, Segment};
 use std::collections::{BTreeMap, VecDeque};

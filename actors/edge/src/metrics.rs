@@ -1,7 +1,7 @@
 //! The metrics of running edge nodes and of the primary.
 
 use component::metrics::{Level, Role, count, level, spread, switch};
-use contract::{Mark, Value};
+use contract::{Fact, Value};
 use std::collections::BTreeMap;
 
 /// The metrics by role, including those of the outbound gateway.
@@ -103,7 +103,7 @@ fn records_in(end: &'static str) -> Level {
     let mut places: BTreeMap<String, u64> = BTreeMap::new();
     // Each file of the backlog is a place, so the sum is kept and not recomputed.
     let mut total = 0;
-    Box::new(move |mark| {
+    Box::new(move |fact| {
         let mut replace = |place: &str, count: u64| {
             let before = if count == 0 { places.remove(place) } else { places.insert(place.to_owned(), count) };
             let before = before.unwrap_or_default();
@@ -112,18 +112,18 @@ fn records_in(end: &'static str) -> Level {
             }
             before
         };
-        let place = || mark.text("place");
-        match &*mark.kind {
-            "custody.found" => replace(place()?, records(mark) + mark.number("unread").unwrap_or(0)),
+        let place = || fact.text("place");
+        match &*fact.kind {
+            "custody.found" => replace(place()?, records(fact) + fact.number("unread").unwrap_or(0)),
             // A new staging file replaces the one before; the other places grow.
-            "custody.stored" if place()?.ends_with("/staging") => replace(place()?, records(mark)),
+            "custody.stored" if place()?.ends_with("/staging") => replace(place()?, records(fact)),
             "custody.stored" => {
                 let before = replace(place()?, 0);
-                replace(place()?, before + records(mark))
+                replace(place()?, before + records(fact))
             }
             "custody.moved" => {
-                let moved = replace(mark.text("from")?, 0);
-                replace(mark.text("to")?, moved)
+                let moved = replace(fact.text("from")?, 0);
+                replace(fact.text("to")?, moved)
             }
             "custody.removed" => replace(place()?, 0),
             _ => return None,
@@ -134,8 +134,8 @@ fn records_in(end: &'static str) -> Level {
 
 fn records_lost() -> Level {
     let mut total = 0;
-    Box::new(move |mark| {
-        total += mark.number("lost").filter(|_| matches!(&*mark.kind, "edge.rot" | "edge.file_missing"))?;
+    Box::new(move |fact| {
+        total += fact.number("lost").filter(|_| matches!(&*fact.kind, "edge.rot" | "edge.file_missing"))?;
         Some(total)
     })
 }
@@ -145,10 +145,10 @@ fn refuses_writes() -> Level {
     let mut level = records_in("");
     let mut held = 0;
     let mut refused_at = None;
-    Box::new(move |mark| {
-        held = level(mark).unwrap_or(held);
-        match &*mark.kind {
-            "edge.full" if mark.text("limit") == Some("records_max") => refused_at = Some(held),
+    Box::new(move |fact| {
+        held = level(fact).unwrap_or(held);
+        match &*fact.kind {
+            "edge.full" if fact.text("limit") == Some("records_max") => refused_at = Some(held),
             "edge.volatile" => refused_at = Some(0),
             "custody.accepted" => refused_at = None,
             _ => {}
@@ -157,8 +157,8 @@ fn refuses_writes() -> Level {
     })
 }
 
-fn records(mark: &Mark) -> u64 {
-    match mark.get("ids") {
+fn records(fact: &Fact) -> u64 {
+    match fact.get("ids") {
         Some(Value::List(ids)) => ids.len() as u64,
         _ => 0,
     }
@@ -173,10 +173,10 @@ mod tests {
     #[test]
     fn the_primary_refuses_writes_from_a_failed_append_until_the_next_record() {
         let mut meter = Meter::new(&super::METRICS[1]);
-        let marks =
+        let facts =
             [mark!("edge.ledger_upkeep_failed"), mark!("edge.ledger_write_failed"), mark!("edge.ledger_applied")];
-        let refuses = marks.map(|mark| {
-            meter.see(&mark);
+        let refuses = facts.map(|fact| {
+            meter.see(&fact);
             meter
                 .readings()
                 .any(|(metric, value)| metric.name.ends_with("_refuses_writes") && matches!(value, Reading::Gauge(1)))
@@ -195,8 +195,8 @@ mod tests {
             (mark!("custody.stored", place = "edge-0/staging", ids = vec![1_u64, 2, 3, 5]), 5, 4),
             (mark!("custody.removed", place = "edge-0/staging"), 1, 0),
         ];
-        for (mark, records, in_staging) in steps {
-            assert_eq!((all(&mark), staged(&mark)), (Some(records), Some(in_staging)), "{mark}");
+        for (fact, records, in_staging) in steps {
+            assert_eq!((all(&fact), staged(&fact)), (Some(records), Some(in_staging)), "{fact}");
         }
         assert_eq!(all(&mark!("edge.full")), None);
     }

@@ -5,7 +5,7 @@ use crate::backfill::Backfill;
 use crate::facts::Fact;
 use crate::notes::{Dedup, Note, Notes, check_subgraphs};
 use component::{Backoff, Ctx, Question, Service, To};
-use contract::mark::Meaning;
+use contract::fact::Meaning;
 use contract::plan::Directory;
 use contract::{Halt, mark};
 use edge::cursor::{Cursor, Follow, Followed};

@@ -21,7 +21,7 @@ use super::message::{
 };
 use super::{WRITE_RETRY_DELAY, batch_max};
 use component::{Call, Ctx, Request, Service};
-use contract::mark::Meaning;
+use contract::fact::Meaning;
 use contract::{Duration, Halt, mark};
 use log::{Failure, Log};
 use queue::Queue;

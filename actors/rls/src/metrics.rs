@@ -50,11 +50,11 @@ pub const METRICS: &[Role] = &[
 /// Counts the logs that have had a fact of the kind `on`, and none of the kind `off` since.
 fn logs_between(on: &'static str, off: &'static str) -> Level {
     let mut logs = BTreeSet::new();
-    Box::new(move |mark| {
-        if mark.kind == on {
-            logs.insert(mark.number("log")?);
-        } else if mark.kind == off {
-            logs.remove(&mark.number("log")?);
+    Box::new(move |fact| {
+        if fact.kind == on {
+            logs.insert(fact.number("log")?);
+        } else if fact.kind == off {
+            logs.remove(&fact.number("log")?);
         }
         Some(logs.len() as u64)
     })
@@ -68,6 +68,6 @@ mod tests {
     fn a_log_that_recovers_does_not_hide_another() {
         let mut level = super::logs_between("on", "off");
         let (on, off) = (|log: u32| mark!("on", log = log), |log: u32| mark!("off", log = log));
-        assert_eq!([on(0), on(1), on(1), off(0), off(1)].map(|mark| level(&mark)), [1, 2, 2, 1, 0].map(Some));
+        assert_eq!([on(0), on(1), on(1), off(0), off(1)].map(|fact| level(&fact)), [1, 2, 2, 1, 0].map(Some));
     }
 }

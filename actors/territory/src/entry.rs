@@ -14,7 +14,7 @@ use crate::event::{Change, Event, Outage};
 use crate::fact::Fact;
 use crate::growth::Position;
 use component::Facts;
-use contract::{Blob, Halt, Mark, Value, codec};
+use contract::{Blob, Halt, Value, codec};
 use serde::{Deserialize, Serialize};
 use std::num::NonZeroU64;
 
@@ -161,21 +161,21 @@ impl Entry {
 
     /// Its [`Fact`] for the oracles. An outage has the flag `stochastic` from version 2 on, `decay_ms` from version 3 on,
     /// and the flag `keeps_edges` in version 4.
-    pub(crate) fn mark(&self, territory: u32, lsn: u64) -> Mark {
+    pub(crate) fn mark(&self, territory: u32, lsn: u64) -> contract::Fact {
         let mut fact = Fact::of(territory, lsn, &self.event);
         if let (Fact::Changed { since, .. }, Some(_)) = (&mut fact, self.position) {
             // It is never too late.
             *since = u64::MAX;
         }
-        let mut mark = fact.into_mark();
+        let mut mark = fact.into_fact();
         if let Rounding::Timed { decay_ms } | Rounding::KeepingEdges { decay_ms } = self.rounding {
-            mark.facts.push(("decay_ms".into(), decay_ms.get().into()));
+            mark.fields.push(("decay_ms".into(), decay_ms.get().into()));
         }
         if matches!(self.rounding, Rounding::KeepingEdges { .. }) {
-            mark.facts.push(("keeps_edges".into(), Value::Flag(true)));
+            mark.fields.push(("keeps_edges".into(), Value::Flag(true)));
         }
         if self.rounding != Rounding::Down {
-            mark.facts.push(("stochastic".into(), Value::Flag(true)));
+            mark.fields.push(("stochastic".into(), Value::Flag(true)));
         }
         mark
     }

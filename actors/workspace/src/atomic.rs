@@ -23,7 +23,7 @@ use crate::planted::{self, Defect};
 use crate::{Error, Step, Turn, sealed};
 use component::shared;
 use component::shared::Tried;
-use contract::mark::Meaning;
+use contract::fact::Meaning;
 use contract::{Open, mark};
 use serde::Deserialize;
 use serde_json::Value;

@@ -50,7 +50,7 @@ fn a_quiet_run_obeys_the_sequential_model_and_ends() {
         assert!(run.run(120, true).unwrap(), "seed {seed}: {}", run.explain());
         run.panel.finish().unwrap();
         let mut model = Model::default();
-        for seen in &run.marks {
+        for seen in &run.facts {
             model.observe(&seen.mark).unwrap_or_else(|why| panic!("seed {seed}, event {}: {why}", seen.event));
         }
         model.at_rest().unwrap();

@@ -252,8 +252,8 @@ fn what_nodes_record_is_replayed_and_judged() {
     assert!(shown.contains("send to") && shown.contains("rcs-0/member: 2 events"), "{shown}");
 
     // Another member says that it was elected for the same term.
-    let marks = NODES[..3].iter().map(|node| fs::read_to_string(folder(node).join("member-1.marks")).unwrap());
-    let elected = marks.collect::<String>().lines().find(|line| line.contains("leader.elected")).unwrap().to_owned();
+    let facts = NODES[..3].iter().map(|node| fs::read_to_string(folder(node).join("member-1.marks")).unwrap());
+    let elected = facts.collect::<String>().lines().find(|line| line.contains("leader.elected")).unwrap().to_owned();
     let mut rival: Value = serde_json::from_str(&elected).unwrap();
     rival["process"] = 99.into();
     fs::write(folder("rcs-0").join("rival.marks"), format!("{rival}\n")).unwrap();

@@ -110,8 +110,8 @@ fn an_identity_table_opens() {
 fn learned_marks_open() {
     let sandbox = Sandbox::copy_of(SECOND, "simulator");
     let learned = reach::usual(sandbox.folder.join("learned/edge.toml").to_str().unwrap()).unwrap();
-    assert_eq!(learned.marks.len(), 14);
-    assert_eq!(learned.marks["edge.gate_busy"], Share { seen: 2, of: 40 });
+    assert_eq!(learned.facts.len(), 14);
+    assert_eq!(learned.facts["edge.gate_busy"], Share { seen: 2, of: 40 });
 }
 
 #[test]

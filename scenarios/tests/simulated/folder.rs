@@ -122,18 +122,18 @@ fn what_once_failed_passes() {
         // All faults must take effect. A scenario with a fault that does not would no longer prove anything.
         let text = check(&["run", &file], 0);
         // Nor would one that no longer gets to the situation of its bug.
-        let marks = text.lines().find(|line| line.starts_with("facts ")).unwrap();
+        let facts = text.lines().find(|line| line.starts_with("facts ")).unwrap();
         let scenario = runner::Scenario::load(root().join(&file).to_str().unwrap(), &registry).unwrap();
         let has_own_seed = |seeds: &std::ops::Range<u64>| scenario.seed.is_some_and(|seed| seeds.contains(&seed));
         let is_swept = scenario.seeds.as_ref().map_or(scenario.saved_seed().is_some(), has_own_seed);
         assert!(is_swept, "a sweep of {file} would not run its seed: state that in `seeds`");
-        let is_general = |mark: &String| ["system.", "history.", "workload."].iter().any(|it| mark.starts_with(it));
+        let is_general = |fact: &String| ["system.", "history.", "workload."].iter().any(|it| fact.starts_with(it));
         assert!(
             !scenario.expect.reached.iter().all(is_general),
             "{file} needs a fact of its system in `expect.reached`"
         );
-        for mark in &scenario.expect.reached {
-            assert!(marks.contains(&format!(" {mark} ")), "{file} no longer reaches {mark}");
+        for fact in &scenario.expect.reached {
+            assert!(facts.contains(&format!(" {fact} ")), "{file} no longer reaches {fact}");
         }
     }
 }

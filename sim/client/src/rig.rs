@@ -79,7 +79,7 @@ impl Rig {
             blueprint: Arc::clone(&self.plan.processes[id.0 as usize].blueprint),
             data_dir: self.dir.join(&self.plan.processes[id.0 as usize].name),
             seed: None,
-            marks: Box::new(host::local::Silent),
+            facts: Box::new(host::local::Silent),
             door: None,
         });
         let processes: Vec<LocalProcess> = processes.collect();

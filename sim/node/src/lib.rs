@@ -58,7 +58,7 @@ pub mod oracle {
     #[doc(inline)]
     pub use component::trial::check;
     #[doc(inline)]
-    pub use contract::{Mark, Observed, Value, mark::Meaning};
+    pub use contract::{Fact, Observed, Value, fact::Meaning};
 }
 
 /// Load for scenarios: a [`Client`](workload::Client) chooses requests, and a [`Driver`](workload::Driver) sends them.
@@ -103,7 +103,6 @@ mod without_modules {
     mod defects {}
     mod facts {}
     mod oracle {}
-    mod mark {}
     mod message {}
     mod roles {}
 }

@@ -94,8 +94,8 @@ fn judge(registry: &Registry, catalog: &Catalog, arguments: &Arguments) -> Resul
             return Ok(Exit::Vacuous);
         }
         let judged = BTreeMap::from_iter(reading.panel.judged());
-        let has_news = told.replace(reading.marks) != Some(reading.marks) || violation.is_some();
-        let can_print = !has_news || tell(reading.marks, &judged, violation.as_ref(), arguments.json).is_ok();
+        let has_news = told.replace(reading.facts) != Some(reading.facts) || violation.is_some();
+        let can_print = !has_news || tell(reading.facts, &judged, violation.as_ref(), arguments.json).is_ok();
         match violation {
             Some(_) => return Ok(Exit::Violated),
             None if arguments.follow && can_print => {}
@@ -121,16 +121,16 @@ fn has_tested(panel: &Panel) -> bool {
     gaps.is_empty()
 }
 
-fn tell(marks: u64, judged: &BTreeMap<&str, u64>, violation: Option<&Violation>, json: bool) -> io::Result<()> {
+fn tell(count: u64, judged: &BTreeMap<&str, u64>, violation: Option<&Violation>, json: bool) -> io::Result<()> {
     let mut out = output::Escaped::new(output::Stdout, output::is_github_job());
     let counts: Vec<String> = judged.iter().map(|(name, count)| format!("{name} {count}")).collect();
     let (signature, facts) = violation.map(|it| (it.signature(), &it.facts)).unzip();
     match violation {
         _ if json => {
-            writeln!(out, "{}", json!({ "marks": marks, "judged": judged, "signature": signature, "facts": facts }))
+            writeln!(out, "{}", json!({ "marks": count, "judged": judged, "signature": signature, "facts": facts }))
         }
         Some(it) => writeln!(out, "VIOLATED  {}\n  {}", it.signature(), it.facts),
-        None => writeln!(out, "no violation in {marks} facts; facts judged: {}", counts.join(", ")),
+        None => writeln!(out, "no violation in {count} facts; facts judged: {}", counts.join(", ")),
     }
 }
 
@@ -140,7 +140,7 @@ struct Reading {
     files: BTreeMap<PathBuf, Position>,
     /// The last fact of each process.
     last: BTreeMap<u32, Observed>,
-    marks: u64,
+    facts: u64,
     /// Whether a client has reported an operation.
     has_operations: bool,
 }
@@ -158,14 +158,14 @@ impl Reading {
             panel: Panel::new(kinds),
             files: BTreeMap::new(),
             last: BTreeMap::new(),
-            marks: 0,
+            facts: 0,
             has_operations: false,
         }
     }
 
     /// Judges the facts until `horizon`.
     fn advance(&mut self, cluster: &Cluster, horizon: Time) -> Result<Option<Violation>> {
-        let mut marks = Vec::new();
+        let mut facts = Vec::new();
         for node in &cluster.nodes {
             let folder = recordings::folder(cluster, node);
             let missing =
@@ -174,15 +174,15 @@ impl Reading {
                 folder.read_dir().map_err(missing)?.flatten().map(|entry| entry.path()).collect();
             for file in files.iter().filter(|file| file.extension().is_some_and(|it| it == "marks")) {
                 let place = self.files.entry(file.clone()).or_default();
-                let read = read(file, process_of(cluster, &node.name, file), place, horizon, &mut marks);
+                let read = read(file, process_of(cluster, &node.name, file), place, horizon, &mut facts);
                 read.map_err(|error| {
                     anyhow!("{}:{}: cannot read a fact ({error}): restore the file", file.display(), place.lines + 1)
                 })?;
             }
         }
-        marks.sort_by_key(|seen| seen.at);
-        self.has_operations |= marks.iter().any(|seen| seen.mark.kind == INVOKE);
-        for seen in marks {
+        facts.sort_by_key(|seen| seen.at);
+        self.has_operations |= facts.iter().any(|seen| seen.mark.kind == INVOKE);
+        for seen in facts {
             let last = self.last.insert(seen.process.0, seen.clone());
             let expected = last.as_ref().map_or(1, |last| last.incarnation + 1);
             if seen.incarnation > expected || seen.mark.kind == recordings::ENDED {
@@ -190,7 +190,7 @@ impl Reading {
                 bail!(
                     "after {} facts without a violation, facts of {name} are missing: \
                      restore its recordings, or start a new cluster with --record",
-                    self.marks
+                    self.facts
                 );
             }
             // A process that was killed could not say so.
@@ -200,7 +200,7 @@ impl Reading {
                 mark: contract::mark!("system.exit", reason = "crash"),
                 ..last
             });
-            self.marks += 1;
+            self.facts += 1;
             if let Err(violation) = exit.iter().chain([&seen]).try_for_each(|seen| self.panel.observe(seen)) {
                 return Ok(Some(violation));
             }
@@ -221,7 +221,7 @@ fn read(
     process: Option<ProcessId>,
     place: &mut Position,
     horizon: Time,
-    marks: &mut Vec<Observed>,
+    facts: &mut Vec<Observed>,
 ) -> std::io::Result<()> {
     let mut file = BufReader::new(File::open(file)?);
     let mut line = Vec::new();
@@ -231,7 +231,7 @@ fn read(
         if seen.at > horizon {
             break;
         }
-        marks.push(Observed { process: process.unwrap_or(seen.process), ..seen });
+        facts.push(Observed { process: process.unwrap_or(seen.process), ..seen });
         place.bytes += line.len() as u64;
         place.lines += 1;
         line.clear();

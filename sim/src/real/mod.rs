@@ -116,7 +116,7 @@ impl RealWorld for Host {
 /// Judges a run while it goes on.
 struct Watch {
     fresh: Judge,
-    marks: Vec<Observed>,
+    facts: Vec<Observed>,
     /// A judge that sees each fact once, and how many it has seen. A fact that arrives very late can mislead it, so it only
     /// says when a look at everything is worth its time.
     following: Option<(Judge, usize)>,
@@ -128,7 +128,7 @@ struct Watch {
 impl Watch {
     fn new(judge: &Judge) -> Watch {
         let following = Some((judge.clone(), 0));
-        Watch { fresh: judge.clone(), marks: Vec::new(), following, horizon: Time::ZERO, next_look: Instant::now() }
+        Watch { fresh: judge.clone(), facts: Vec::new(), following, horizon: Time::ZERO, next_look: Instant::now() }
     }
 
     /// Runs the cluster until `until`, or until `done` accepts the facts so far. Returns whether it did.
@@ -139,9 +139,9 @@ impl Watch {
         until: Duration,
         done: impl Fn(&Judge) -> bool,
     ) -> Result<bool, ClusterError> {
-        let mut known = self.marks.len();
+        let mut known = self.facts.len();
         cluster.drive(injections, until, &mut known, |seen| {
-            self.marks.extend_from_slice(seen);
+            self.facts.extend_from_slice(seen);
             self.look(&done)
         })
     }
@@ -155,7 +155,7 @@ impl Watch {
         let over = self.follow().is_none_or(&done) && {
             let judge = self.judge();
             let over = done(&judge);
-            self.following = self.following.take().map(|_| (judge, self.marks.len()));
+            self.following = self.following.take().map(|_| (judge, self.facts.len()));
             over
         };
         self.next_look = Instant::now() + POLL_EVERY.max(9 * began.elapsed());
@@ -164,7 +164,7 @@ impl Watch {
 
     fn follow(&mut self) -> Option<&Judge> {
         let (judge, judged) = self.following.as_mut()?;
-        let new = &mut self.marks[*judged..];
+        let new = &mut self.facts[*judged..];
         new.sort_by_key(|seen| (seen.at, seen.process, seen.incarnation));
         let settled = new.partition_point(|seen| seen.at <= self.horizon);
         new[..settled].iter().all(|seen| judge.observe(seen));
@@ -176,8 +176,8 @@ impl Watch {
     /// Judges all facts from scratch, ordered by time, since facts of different processes arrive out of order.
     fn judge(&mut self) -> Judge {
         let mut judge = self.fresh.clone();
-        self.marks.sort_by_key(|seen| (seen.at, seen.process, seen.incarnation));
-        self.marks.iter().all(|seen| judge.observe(seen));
+        self.facts.sort_by_key(|seen| (seen.at, seen.process, seen.incarnation));
+        self.facts.iter().all(|seen| judge.observe(seen));
         judge
     }
 }
@@ -206,7 +206,7 @@ impl Host {
             if watch.drive(&mut cluster, &mut schedule.strikes, until, is_over)? || until == safety {
                 break;
             }
-            say(&format!("{} of {} s, {} facts, no violation", until.as_secs(), safety.as_secs(), watch.marks.len()));
+            say(&format!("{} of {} s, {} facts, no violation", until.as_secs(), safety.as_secs(), watch.facts.len()));
         }
         say("healing");
         run_liveness_phase(&mut cluster, job.scenario.limits.liveness, watch)?;
@@ -253,7 +253,7 @@ fn run_liveness_phase(cluster: &mut Cluster, limit: Duration, mut watch: Watch) 
         |judge: &Judge| judge.violation().is_some() || (judge.panel.is_settled() && judge.outstanding().is_none());
     while watch.drive(cluster, &mut Vec::new(), until, seems_over)? && watch.judge().panel.wants_files() {
         cluster.state_files()?;
-        watch.marks.extend(cluster.marks_after(watch.marks.len()));
+        watch.facts.extend(cluster.facts_after(watch.facts.len()));
         if is_over(&watch.judge()) {
             break;
         }
@@ -268,7 +268,7 @@ fn finish(cluster: Cluster, job: &RealJob<'_>, judge: &mut Judge) -> anyhow::Res
     let elapsed = cluster.elapsed();
     let logs: Vec<PathBuf> = (0..processes.len()).map(|index| cluster.error_log(ProcessId(index as u32))).collect();
     let log = cluster.finish()?;
-    let lost = log.marks_lost;
+    let lost = log.facts_lost;
     ensure!(lost == 0, "{lost} facts exceeded the limit, so the run cannot be checked: lower limits.requests");
     let mut panics = Vec::new();
     for exit in &log.exits {
@@ -282,7 +282,7 @@ fn finish(cluster: Cluster, job: &RealJob<'_>, judge: &mut Judge) -> anyhow::Res
             panics.push((name.clone(), log_tail(&logs[index])));
         }
     }
-    log.marks.iter().all(|seen| judge.observe(seen));
+    log.facts.iter().all(|seen| judge.observe(seen));
     let count = |tally: &host::cluster::Tally| {
         let count = FaultCount { asked: tally.asked, fired: tally.fired };
         FaultKind::from_name(tally.kind).map(|kind| (kind, count))
@@ -293,7 +293,7 @@ fn finish(cluster: Cluster, job: &RealJob<'_>, judge: &mut Judge) -> anyhow::Res
         skipped: log.skipped.iter().map(|skipped| skipped.0.clone()).collect(),
         panics,
         converged: judge.converged(),
-        marks: log.marks.into_iter().map(|seen| Observed { at: Time::ZERO + seen.at.since(started), ..seen }).collect(),
+        facts: log.facts.into_iter().map(|seen| Observed { at: Time::ZERO + seen.at.since(started), ..seen }).collect(),
     })
 }
 

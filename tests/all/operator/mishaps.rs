@@ -4,7 +4,7 @@ use super::*;
 
 impl Run {
     fn rejections(&self) -> Vec<&str> {
-        let rejections = self.marks.iter().filter(|it| it.mark.kind == "operator.not_admitted");
+        let rejections = self.facts.iter().filter(|it| it.mark.kind == "operator.not_admitted");
         rejections.filter_map(|it| it.mark.text("why")).collect()
     }
 }
@@ -81,7 +81,7 @@ fn a_missing_volume_needs_a_witness() {
 #[test]
 fn a_node_from_another_backup_is_rejected_unless_the_rule_is_bypassed() {
     let starts = |run: &Run| {
-        let mut starts: Vec<u64> = run.marks.iter().filter_map(|it| it.mark.number("starts")).collect();
+        let mut starts: Vec<u64> = run.facts.iter().filter_map(|it| it.mark.number("starts")).collect();
         starts.sort_unstable();
         starts
     };

@@ -50,14 +50,14 @@ fn parse(text: &str) -> Scenario {
 
 struct Run {
     verdict: Verdict,
-    marks: Vec<Observed>,
+    facts: Vec<Observed>,
 }
 
 impl Run {
     fn of(text: &str) -> Run {
         let scenario = parse(text);
         let ended = scenario.checked_engine(&registry(), &scenario.draw(1, 0, false).unwrap()).recording().run();
-        Run { marks: ended.history.clone(), verdict: scenario.finish(1, ended).verdict }
+        Run { facts: ended.history.clone(), verdict: scenario.finish(1, ended).verdict }
     }
 
     fn passing(rest: &str) -> Run {
@@ -68,13 +68,13 @@ impl Run {
 
     /// A fact of the first store, at each of its starts.
     fn values(&self, fact: &str) -> Vec<u64> {
-        self.marks.iter().filter(|it| it.process == ProcessId(0)).filter_map(|it| it.mark.number(fact)).collect()
+        self.facts.iter().filter(|it| it.process == ProcessId(0)).filter_map(|it| it.mark.number(fact)).collect()
     }
 
     /// The last word and the process of each fact of these kinds, after the first second.
     fn order(&self, kinds: &[&str]) -> String {
-        let marks = self.marks.iter().filter(|it| it.at.0 > 1_000_000_000 && kinds.contains(&&*it.mark.kind));
-        let words = marks.map(|it| format!("{} {}", it.mark.kind.rsplit('.').next().unwrap(), it.process.0));
+        let facts = self.facts.iter().filter(|it| it.at.0 > 1_000_000_000 && kinds.contains(&&*it.mark.kind));
+        let words = facts.map(|it| format!("{} {}", it.mark.kind.rsplit('.').next().unwrap(), it.process.0));
         words.collect::<Vec<_>>().join(", ")
     }
 }

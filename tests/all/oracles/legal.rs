@@ -6,7 +6,7 @@
 //! first opportunity where it matters.
 
 use super::planted::{Expected, Plant};
-use contract::{Mark, Observed, ProcessId, Time};
+use contract::{Fact, Observed, ProcessId, Time};
 use std::collections::{BTreeMap, BTreeSet};
 
 pub const PRIMARY: u32 = 3;
@@ -32,7 +32,7 @@ pub enum Effect {
     Rename(String, String),
     Unlink(String),
     SyncDir,
-    Say(Mark),
+    Say(Fact),
 }
 
 /// The names before a rename or unlink whose directory is not synced yet.
@@ -105,7 +105,7 @@ impl World {
         while !self.ingests.is_empty() || !self.scans.is_empty() {
             self.complete(Step { what: 0, pick: 0, cut: u8::MAX, power: false });
         }
-        self.say(CLIENT, Mark::new("workload.done").with("client", 0u64));
+        self.say(CLIENT, Fact::new("workload.done").with("client", 0u64));
     }
 
     fn ingest(&mut self, edge: u32, step: Step, cut: usize) {
@@ -137,7 +137,7 @@ impl World {
         let volatile = self.volatile.remove(&edge).unwrap_or_default();
         let quarantine = self.held(edge, "quarantine");
         if volatile.is_empty() && quarantine.is_empty() {
-            let moved = Mark::new("custody.moved").with("from", &*active).with("to", &*staging);
+            let moved = Fact::new("custody.moved").with("from", &*active).with("to", &*staging);
             let effects = vec![Effect::Rename(active, staging), Effect::SyncDir, Effect::Say(moved)];
             return self.perform(edge, effects, cut, power);
         }
@@ -161,12 +161,12 @@ impl World {
             return;
         }
         let effects = if self.ledger.contains(&id) {
-            vec![Effect::Say(Mark::new("edge.ledger_duplicate").with("id", id))]
+            vec![Effect::Say(Fact::new("edge.ledger_duplicate").with("id", id))]
         } else {
             vec![
                 Effect::Add(LEDGER.to_owned(), vec![id]),
                 Effect::Say(stored(LEDGER, &[id])),
-                Effect::Say(Mark::new("edge.ledger_applied").with("id", id).with("lsn", self.ledger.len())),
+                Effect::Say(Fact::new("edge.ledger_applied").with("id", id).with("lsn", self.ledger.len())),
             ]
         };
         let alive = cut >= effects.len();
@@ -212,14 +212,14 @@ impl World {
             let shown = held_before + usize::from(step.pick) % (more + 1);
             let mut output = self.ledger[..shown].to_vec();
             self.violates_scan(&mut output, held_before);
-            let done = Mark::new("history.complete").with("id", op).with("outcome", "ok").with("output", output);
+            let done = Fact::new("history.complete").with("id", op).with("outcome", "ok").with("output", output);
             self.say(CLIENT, done);
         } else if !self.ingests.is_empty() {
             let (op, id) = self.ingests.remove(usize::from(step.pick) % self.ingests.len());
             let outcome = if self.accepted.contains(&id) { "ok" } else { "info" };
             self.say(
                 CLIENT,
-                Mark::new("history.complete").with("id", op).with("outcome", outcome).with("output", 0u64),
+                Fact::new("history.complete").with("id", op).with("outcome", outcome).with("output", 0u64),
             );
         }
     }
@@ -235,7 +235,7 @@ impl World {
     fn invoke(&mut self, action: &str, input: u64) -> u64 {
         self.operations += 1;
         let op = FIRST_OP + self.operations;
-        self.say(CLIENT, Mark::new("history.invoke").with("id", op).with("action", action).with("input", input));
+        self.say(CLIENT, Fact::new("history.invoke").with("id", op).with("action", action).with("input", input));
         op
     }
 
@@ -272,11 +272,11 @@ impl World {
             Effect::SyncDir => {
                 self.unsynced.remove(&owner);
             }
-            Effect::Say(mark) => {
-                if mark.kind == "custody.accepted" {
-                    self.accepted.extend(mark.number("id"));
+            Effect::Say(fact) => {
+                if fact.kind == "custody.accepted" {
+                    self.accepted.extend(fact.number("id"));
                 }
-                self.say(owner, mark);
+                self.say(owner, fact);
             }
         }
     }
@@ -284,7 +284,7 @@ impl World {
     /// Ends the owner. After a power loss, the last unsynced rename or unlink may be undone, wholly or in part.
     fn crash(&mut self, owner: u32, power: bool, choice: u8) {
         let reason = if power { "power" } else { "crash" };
-        self.say(owner, Mark::new("system.exit").with("reason", reason));
+        self.say(owner, Fact::new("system.exit").with("reason", reason));
         self.volatile.remove(&owner);
         self.delivered.remove(&owner);
         if let Some(before) = self.unsynced.remove(&owner).filter(|_| power) {
@@ -306,7 +306,7 @@ impl World {
     /// crashes and restarts again.
     fn boot(&mut self, owner: u32, order: usize, dies_after: usize) {
         *self.incarnations.entry(owner).or_default() += 1;
-        self.say(owner, Mark::new("system.boot"));
+        self.say(owner, Fact::new("system.boot"));
         let mut places = match owner {
             PRIMARY => vec![LEDGER.to_owned()],
             edge => ["active", "quarantine", "staging"].map(|name| place(edge, name)).to_vec(),
@@ -315,7 +315,7 @@ impl World {
         places.rotate_left(turns);
         for (done, place) in places.iter().enumerate() {
             if done == dies_after {
-                self.say(owner, Mark::new("system.exit").with("reason", "crash"));
+                self.say(owner, Fact::new("system.exit").with("reason", "crash"));
                 return self.boot(owner, order / 2, usize::MAX);
             }
             let mut ids: Vec<u64> = match &**place {
@@ -323,20 +323,20 @@ impl World {
                 place => self.places.get(place).into_iter().flatten().copied().collect(),
             };
             self.violates_recovery(place, &mut ids);
-            self.say(owner, Mark::new("custody.found").with("place", &**place).with("ids", ids));
+            self.say(owner, Fact::new("custody.found").with("place", &**place).with("ids", ids));
         }
         let node = places[0].split_inclusive('/').next().unwrap_or_default().to_owned();
         self.expect_loss_at_recovery();
-        self.say(owner, Mark::new("custody.recovered").with("node", node));
+        self.say(owner, Fact::new("custody.recovered").with("node", node));
     }
 
-    pub fn say(&mut self, process: u32, mark: Mark) {
+    pub fn say(&mut self, process: u32, fact: Fact) {
         if self.expected.as_ref().is_some_and(|expected| expected.at < self.facts.len()) {
             return; // The history ends with the fact that breaks the rule.
         }
         let event = self.facts.len() as u64 + 1;
         let incarnation = self.incarnations.get(&process).copied().unwrap_or(1);
-        self.facts.push(Observed { at: Time(event), process: ProcessId(process), incarnation, event, mark });
+        self.facts.push(Observed { at: Time(event), process: ProcessId(process), incarnation, event, mark: fact });
     }
 
     pub fn held(&self, edge: u32, name: &str) -> BTreeSet<u64> {
@@ -362,14 +362,14 @@ pub fn place(edge: u32, name: &str) -> String {
     format!("edge-{}/{name}", edge - 1)
 }
 
-pub fn stored(place: &str, ids: &[u64]) -> Mark {
-    Mark::new("custody.stored").with("place", place).with("ids", ids.to_vec())
+pub fn stored(place: &str, ids: &[u64]) -> Fact {
+    Fact::new("custody.stored").with("place", place).with("ids", ids.to_vec())
 }
 
-pub fn removed(place: &str) -> Mark {
-    Mark::new("custody.removed").with("place", place)
+pub fn removed(place: &str) -> Fact {
+    Fact::new("custody.removed").with("place", place)
 }
 
-pub fn accepted(id: u64, edge: u32) -> Mark {
-    Mark::new("custody.accepted").with("id", id).with("by", place(edge, ""))
+pub fn accepted(id: u64, edge: u32) -> Fact {
+    Fact::new("custody.accepted").with("id", id).with("by", place(edge, ""))
 }

@@ -2,7 +2,7 @@
 
 use super::all;
 use component::trial::observed;
-use contract::{Mark, Observed, ProcessId, Time, Value};
+use contract::{Fact, Observed, ProcessId, Time, Value};
 use oracles::{Panel, UnknownOracle};
 
 /// In the order of the registry, which decides who is reported when several oracles reject one fact.
@@ -124,25 +124,25 @@ fn copies_go_on_by_themselves() {
 fn long_histories_cost_little_for_each_fact() {
     let mut panel = Panel::new(&all());
     let mut facts = 0u64;
-    let mut tell = |process: u32, mark: Mark| {
+    let mut tell = |process: u32, fact: Fact| {
         facts += 1;
-        let seen = Observed { at: Time(facts), process: ProcessId(process), incarnation: 1, event: facts, mark };
+        let seen = Observed { at: Time(facts), process: ProcessId(process), incarnation: 1, event: facts, mark: fact };
         panel.observe(&seen).expect("a legal history");
     };
     for id in 0..25_000u64 {
-        tell(9, Mark::new("history.invoke").with("id", id).with("action", "ingest").with("input", id));
-        tell(1, Mark::new("custody.stored").with("place", "edge-0/active").with("ids", vec![id]));
-        tell(1, Mark::new("custody.accepted").with("id", id).with("by", "edge-0/"));
-        tell(9, Mark::new("history.complete").with("id", id).with("outcome", "ok").with("output", 0u64));
-        tell(1, Mark::new("custody.moved").with("from", "edge-0/active").with("to", "edge-0/staging"));
-        tell(3, Mark::new("edge.ledger_applied").with("id", id).with("lsn", id));
-        tell(3, Mark::new("edge.ledger_duplicate").with("id", id));
-        tell(1, Mark::new("custody.removed").with("place", "edge-0/staging"));
+        tell(9, Fact::new("history.invoke").with("id", id).with("action", "ingest").with("input", id));
+        tell(1, Fact::new("custody.stored").with("place", "edge-0/active").with("ids", vec![id]));
+        tell(1, Fact::new("custody.accepted").with("id", id).with("by", "edge-0/"));
+        tell(9, Fact::new("history.complete").with("id", id).with("outcome", "ok").with("output", 0u64));
+        tell(1, Fact::new("custody.moved").with("from", "edge-0/active").with("to", "edge-0/staging"));
+        tell(3, Fact::new("edge.ledger_applied").with("id", id).with("lsn", id));
+        tell(3, Fact::new("edge.ledger_duplicate").with("id", id));
+        tell(1, Fact::new("custody.removed").with("place", "edge-0/staging"));
     }
-    tell(9, Mark::new("history.invoke").with("id", 99_999u64).with("action", "scan").with("input", 0u64));
+    tell(9, Fact::new("history.invoke").with("id", 99_999u64).with("action", "scan").with("input", 0u64));
     let output: Value = (0..25_000u64).collect();
-    tell(9, Mark::new("history.complete").with("id", 99_999u64).with("outcome", "ok").with("output", output));
-    tell(9, Mark::new("workload.done").with("client", 0u64));
+    tell(9, Fact::new("history.complete").with("id", 99_999u64).with("outcome", "ok").with("output", output));
+    tell(9, Fact::new("workload.done").with("client", 0u64));
     assert_eq!(facts, 200_003);
     assert_eq!(panel.pending(), []);
     assert_eq!(panel.finish(), Ok(()));
@@ -150,77 +150,77 @@ fn long_histories_cost_little_for_each_fact() {
 
 /// The facts of one round in which a process holds the lock `f`: it saves and reads a file, then appends to the ledger
 /// and reads it.
-fn a_file_and_a_ledger(id: u64) -> Vec<Mark> {
-    let file = |kind: &'static str| Mark::new(kind).with("file", "f").with("boot", 1u64).with("weak", false);
+fn a_file_and_a_ledger(id: u64) -> Vec<Fact> {
+    let file = |kind: &'static str| Fact::new(kind).with("file", "f").with("boot", 1u64).with("weak", false);
     vec![
-        Mark::new("lock.wanted").with("lock", "f").with("token", "t"),
-        Mark::new("lock.taken").with("lock", "f").with("token", "t"),
+        Fact::new("lock.wanted").with("lock", "f").with("token", "t"),
+        Fact::new("lock.taken").with("lock", "f").with("token", "t"),
         file("file.writing").with("version", id).with("digest", id),
         file("file.saved").with("version", id).with("digest", id),
         file("file.reading"),
         file("file.read").with("version", id).with("digest", id),
-        Mark::new("ledger.acked").with("ledger", "g").with("first", id).with("digests", vec![id]),
-        Mark::new("ledger.reading").with("ledger", "g"),
-        Mark::new("ledger.read").with("ledger", "g").with("from", id).with("digests", vec![id]),
-        Mark::new("lock.left").with("lock", "f").with("token", "t"),
+        Fact::new("ledger.acked").with("ledger", "g").with("first", id).with("digests", vec![id]),
+        Fact::new("ledger.reading").with("ledger", "g"),
+        Fact::new("ledger.read").with("ledger", "g").with("from", id).with("digests", vec![id]),
+        Fact::new("lock.left").with("lock", "f").with("token", "t"),
     ]
 }
 
 /// What the log sees when a snapshot is committed, and the one before the last is collected.
-fn a_snapshot(id: u64) -> Vec<Mark> {
-    let of = |kind: &'static str, id: u64| Mark::new(kind).with("territory", "t").with("snapshot", format!("s{id}"));
+fn a_snapshot(id: u64) -> Vec<Fact> {
+    let of = |kind: &'static str, id: u64| Fact::new(kind).with("territory", "t").with("snapshot", format!("s{id}"));
     let record = |id: u64, state: &'static str| {
         of("dss.recorded", id).with("generation", id).with("state", state).with("lsn", id)
     };
-    let mut marks = ["Uploading", "Verifying", "Committed"].map(|state| record(id, state)).to_vec();
-    marks.extend((id > 1).then(|| record(id - 1, "Superseded")));
-    marks.extend((id > 2).then(|| of("dss.dropped", id - 2)));
+    let mut facts = ["Uploading", "Verifying", "Committed"].map(|state| record(id, state)).to_vec();
+    facts.extend((id > 1).then(|| record(id - 1, "Superseded")));
+    facts.extend((id > 2).then(|| of("dss.dropped", id - 2)));
     let key = |id: u64| format!("t/s{id}.{id}/0");
-    marks.push(Mark::new("objects.stored").with("key", key(id)));
-    marks.push(of("dss.checked", id).with("lsn", id));
-    marks.push(Mark::new("territory.log_released").with("territory", "t").with("lsn", id - 1));
-    marks.extend((id > 2).then(|| Mark::new("objects.deleted").with("keys", list_of(key(id - 2)))));
-    marks.push(Mark::new("dss.told").with("revision", id));
-    marks
+    facts.push(Fact::new("objects.stored").with("key", key(id)));
+    facts.push(of("dss.checked", id).with("lsn", id));
+    facts.push(Fact::new("territory.log_released").with("territory", "t").with("lsn", id - 1));
+    facts.extend((id > 2).then(|| Fact::new("objects.deleted").with("keys", list_of(key(id - 2)))));
+    facts.push(Fact::new("dss.told").with("revision", id));
+    facts
 }
 
 /// What hosts and managers of territories state. The first change needs its subgraph.
-fn a_change_of_a_graph(id: u64) -> Vec<Mark> {
+fn a_change_of_a_graph(id: u64) -> Vec<Fact> {
     let entry =
-        |kind: &'static str, lsn: u64| Mark::new(kind).with("territory", 0u64).with("lsn", lsn).with("subgraph", 7u64);
+        |kind: &'static str, lsn: u64| Fact::new(kind).with("territory", 0u64).with("lsn", lsn).with("subgraph", 7u64);
     let founded = (id == 1).then(|| entry("territory.founded", 1).with("window", 9u64));
     let edge = entry("territory.changed", id + 1).with("edits", vec![Value::from(vec![1, id % 50, 1, 1])]);
-    let told = Mark::new("territory.told").with("subgraph", 7u64).with("id", id);
-    let managed = Mark::new("territory.managed").with("token", 1u64).with("revision", id);
-    let read = Mark::new("territory.streamed").with("territory", 0u64).with("subgraph", 7u64).with("version", id);
-    let step = Mark::new("territory.step").with("subgraph", 7u64).with("version", id).with("growth", id);
+    let told = Fact::new("territory.told").with("subgraph", 7u64).with("id", id);
+    let managed = Fact::new("territory.managed").with("token", 1u64).with("revision", id);
+    let read = Fact::new("territory.streamed").with("territory", 0u64).with("subgraph", 7u64).with("version", id);
+    let step = Fact::new("territory.step").with("subgraph", 7u64).with("version", id).with("growth", id);
     let step = step.with("step", "begin").with("epoch", 0u64).with("synapses", 0u64);
-    let end = Mark::new("territory.step").with("subgraph", 7u64).with("version", 1 << 40 | id).with("growth", id);
+    let end = Fact::new("territory.step").with("subgraph", 7u64).with("version", 1 << 40 | id).with("growth", id);
     let end = end.with("step", "end").with("epoch", 0u64).with("synapses", 0u64);
-    let ruled = Mark::new("territory.ruled").with("territory", 0u64).with("lsn", id).with("epoch", id);
+    let ruled = Fact::new("territory.ruled").with("territory", 0u64).with("lsn", id).with("epoch", id);
     let change = edge.with("id", id).with("since", id - 1);
     let appraised =
-        Mark::new("territory.appraised").with("territory", 0u64).with("verdict", "slow").with("right", "slow");
+        Fact::new("territory.appraised").with("territory", 0u64).with("verdict", "slow").with("right", "slow");
     // Too old to be compared with anything.
     let surveyed =
-        Mark::new("territory.surveyed").with("components", 1u64).with("crossing", 0u64).with("growing", 0u64);
+        Fact::new("territory.surveyed").with("components", 1u64).with("crossing", 0u64).with("growing", 0u64);
     let surveyed = surveyed.with("age_ms", 1u64 << 40);
     founded.into_iter().chain([change, told, managed, read, step, end, ruled, appraised, surveyed]).collect()
 }
 
 /// A record on its way from the edges into a graph.
-fn a_record(id: u64) -> [Mark; 2] {
-    let sent = Mark::new("intake.sent").with("record", id).with("subgraph", 7u64).with("change", id).with("since", id);
-    [sent, Mark::new("intake.taken").with("record", id)]
+fn a_record(id: u64) -> [Fact; 2] {
+    let sent = Fact::new("intake.sent").with("record", id).with("subgraph", 7u64).with("change", id).with("since", id);
+    [sent, Fact::new("intake.taken").with("record", id)]
 }
 
 /// A commit on its way from its server to the audit.
-fn a_commit(id: u64) -> Vec<Mark> {
+fn a_commit(id: u64) -> Vec<Fact> {
     let commit = |kind: &'static str| {
-        let mark = Mark::new(kind).with("did", format!("did:{}", id % 50)).with("rev", format!("{id:013}"));
-        mark.with("commit", id).with("server", 0u64).with("seq", id).with("number", id)
+        let fact = Fact::new(kind).with("did", format!("did:{}", id % 50)).with("rev", format!("{id:013}"));
+        fact.with("commit", id).with("server", 0u64).with("seq", id).with("number", id)
     };
-    let verdict = Mark::new("audit.verdict").with("commit", id).with("after_us", 1u64);
+    let verdict = Fact::new("audit.verdict").with("commit", id).with("after_us", 1u64);
     vec![
         commit("server.sent").with("key", "k"),
         commit("mesh.seen"),
@@ -230,8 +230,8 @@ fn a_commit(id: u64) -> Vec<Mark> {
 }
 
 /// A commit in the archive, and a reader who looks up its record.
-fn a_lookup(id: u64) -> Vec<Mark> {
-    let of = |kind: &'static str| Mark::new(kind).with("did", format!("did:{}", id % 50));
+fn a_lookup(id: u64) -> Vec<Fact> {
+    let of = |kind: &'static str| Fact::new(kind).with("did", format!("did:{}", id % 50));
     let took = of("archive.took").with("seq", id).with("kind", "commit").with("commit", id).with("tree", id);
     let got = of("reader.got").with("id", id).with("as_of", id).with("path", "a/b").with("cid", id);
     vec![took.with("records", list_of(format!("a/b:{id}"))), got]
@@ -245,64 +245,64 @@ fn list_of(text: String) -> Value {
 fn long_histories_of_every_kind_cost_little_for_each_fact() {
     let mut panel = Panel::new(&all());
     let mut facts = 0u64;
-    let mut tell = |process: u32, mark: Mark| {
+    let mut tell = |process: u32, fact: Fact| {
         facts += 1;
-        let seen = Observed { at: Time(facts), process: ProcessId(process), incarnation: 1, event: facts, mark };
+        let seen = Observed { at: Time(facts), process: ProcessId(process), incarnation: 1, event: facts, mark: fact };
         panel.observe(&seen).expect("a legal history");
     };
     let list = Value::List;
-    tell(10, Mark::new("lock.ticket").with("token", "t"));
-    tell(5, Mark::new("watch.started").with("watcher", "w").with("from", 1u64));
-    tell(11, Mark::new("rls.found").with("disk", 1u64).with("has", list(vec![])));
-    tell(12, Mark::new("rls.reading").with("log", 0u64));
+    tell(10, Fact::new("lock.ticket").with("token", "t"));
+    tell(5, Fact::new("watch.started").with("watcher", "w").with("from", 1u64));
+    tell(11, Fact::new("rls.found").with("disk", 1u64).with("has", list(vec![])));
+    tell(12, Fact::new("rls.reading").with("log", 0u64));
     for id in 1..=8_000u64 {
         let key = Value::from(id % 7);
-        tell(1, Mark::new("leader.elected").with("group", "a").with("epoch", id));
-        tell(1, Mark::new("log.committed").with("log", "a").with("index", id).with("digest", id));
-        tell(1, Mark::new("log.acked").with("log", "a").with("index", id).with("digest", id));
-        tell(2, Mark::new("log.read").with("log", "a").with("from", id).with("digests", vec![id]));
-        tell(2, Mark::new("stream.delivered").with("stream", "s").with("consumer", "c").with("lsn", id - 1));
-        tell(1, Mark::new("fold.applied").with("machine", "m").with("lsn", id).with("digest", id));
-        tell(1, Mark::new("lock.acquired").with("lock", "l").with("holder", "h").with("token", id).with("hard", true));
-        tell(3, Mark::new("resource.write").with("resource", "r").with("token", id));
-        tell(1, Mark::new("lock.released").with("lock", "l").with("holder", "h").with("token", id));
-        tell(1, Mark::new("lease.held").with("lease", id).with("span", 1u64));
-        tell(2, Mark::new("lease.ended").with("lease", id).with("why", "expired"));
-        tell(1, Mark::new("gauge").with("name", "queue").with("value", id));
-        tell(4, Mark::new("session.wrote").with("session", "s").with("key", "k").with("version", id));
-        tell(1, Mark::new("store.changed").with("revision", id).with("key", "k"));
-        tell(5, Mark::new("watch.event").with("watcher", "w").with("revision", id).with("key", "k"));
+        tell(1, Fact::new("leader.elected").with("group", "a").with("epoch", id));
+        tell(1, Fact::new("log.committed").with("log", "a").with("index", id).with("digest", id));
+        tell(1, Fact::new("log.acked").with("log", "a").with("index", id).with("digest", id));
+        tell(2, Fact::new("log.read").with("log", "a").with("from", id).with("digests", vec![id]));
+        tell(2, Fact::new("stream.delivered").with("stream", "s").with("consumer", "c").with("lsn", id - 1));
+        tell(1, Fact::new("fold.applied").with("machine", "m").with("lsn", id).with("digest", id));
+        tell(1, Fact::new("lock.acquired").with("lock", "l").with("holder", "h").with("token", id).with("hard", true));
+        tell(3, Fact::new("resource.write").with("resource", "r").with("token", id));
+        tell(1, Fact::new("lock.released").with("lock", "l").with("holder", "h").with("token", id));
+        tell(1, Fact::new("lease.held").with("lease", id).with("span", 1u64));
+        tell(2, Fact::new("lease.ended").with("lease", id).with("why", "expired"));
+        tell(1, Fact::new("gauge").with("name", "queue").with("value", id));
+        tell(4, Fact::new("session.wrote").with("session", "s").with("key", "k").with("version", id));
+        tell(1, Fact::new("store.changed").with("revision", id).with("key", "k"));
+        tell(5, Fact::new("watch.event").with("watcher", "w").with("revision", id).with("key", "k"));
         tell(6, invoke(id * 3, "write", list(vec![key.clone(), Value::from(id)])));
-        tell(1, Mark::new("apply").with("op", id * 3).with("key", key.clone()).with("version", id));
+        tell(1, Fact::new("apply").with("op", id * 3).with("key", key.clone()).with("version", id));
         tell(6, complete(id * 3, Value::from(true)));
         tell(7, invoke(id * 3 + 1, "read", key.clone()));
-        tell(1, Mark::new("apply").with("op", id * 3 + 1).with("key", key.clone()).with("version", id));
+        tell(1, Fact::new("apply").with("op", id * 3 + 1).with("key", key.clone()).with("version", id));
         tell(7, complete(id * 3 + 1, Value::from(id)));
-        for mark in a_file_and_a_ledger(id) {
-            tell(10, mark);
+        for fact in a_file_and_a_ledger(id) {
+            tell(10, fact);
         }
-        for mark in a_snapshot(id) {
-            tell(11, mark);
+        for fact in a_snapshot(id) {
+            tell(11, fact);
         }
-        let record = |kind: &'static str| Mark::new(kind).with("log", 0u64).with("lsn", id).with("record", id);
-        tell(11, Mark::new("rls.kept").with("disk", 1u64).with("has", list(vec![vec![0, 1, 0, id, id + 1].into()])));
+        let record = |kind: &'static str| Fact::new(kind).with("log", 0u64).with("lsn", id).with("record", id);
+        tell(11, Fact::new("rls.kept").with("disk", 1u64).with("has", list(vec![vec![0, 1, 0, id, id + 1].into()])));
         tell(10, record("rls.acked").with("epoch", 1u64));
         tell(12, record("rls.shown"));
-        for mark in a_change_of_a_graph(id).into_iter().chain(a_record(id)) {
-            tell(13, mark);
+        for fact in a_change_of_a_graph(id).into_iter().chain(a_record(id)) {
+            tell(13, fact);
         }
-        for (mark, process) in a_commit(id).into_iter().chain(a_lookup(id)).zip(14..) {
-            tell(process, mark);
+        for (fact, process) in a_commit(id).into_iter().chain(a_lookup(id)).zip(14..) {
+            tell(process, fact);
         }
-        for mark in a_child(id) {
-            tell(30, mark);
+        for fact in a_child(id) {
+            tell(30, fact);
         }
-        for mark in a_transaction(id) {
-            tell(8, mark);
+        for fact in a_transaction(id) {
+            tell(8, fact);
         }
     }
     for client in 6..=8 {
-        tell(client, Mark::new("workload.done").with("client", u64::from(client)));
+        tell(client, Fact::new("workload.done").with("client", u64::from(client)));
     }
     assert_eq!(facts, 520_003);
     let expected = "custody exactly_once outbound confirmed exchanges revisions membership outages damage_reports ledger_repairs administration renewals erasure replays accounts repositories limits bounded_growth alarms";
@@ -312,16 +312,16 @@ fn long_histories_of_every_kind_cost_little_for_each_fact() {
     assert_eq!(panel.finish(), Ok(()));
 }
 
-fn invoke(id: u64, action: &'static str, input: Value) -> Mark {
-    Mark::new("history.invoke").with("id", id).with("action", action).with("input", input)
+fn invoke(id: u64, action: &'static str, input: Value) -> Fact {
+    Fact::new("history.invoke").with("id", id).with("action", action).with("input", input)
 }
 
-fn complete(id: u64, output: Value) -> Mark {
-    Mark::new("history.complete").with("id", id).with("outcome", "ok").with("output", output)
+fn complete(id: u64, output: Value) -> Fact {
+    Fact::new("history.complete").with("id", id).with("outcome", "ok").with("output", output)
 }
 
 /// Ten transactions append to each key, and each of them also reads it.
-fn a_transaction(id: u64) -> [Mark; 2] {
+fn a_transaction(id: u64) -> [Fact; 2] {
     let key = Value::from(1_000 + id / 10);
     let seen: Value = (id / 10 * 10..=id).filter(|value| *value > 0).collect();
     let steps = |seen: Value| {
@@ -331,7 +331,7 @@ fn a_transaction(id: u64) -> [Mark; 2] {
 }
 
 /// The first is the root of a family. Each of the others is its child, and claims a name.
-fn a_child(id: u64) -> [Mark; 2] {
+fn a_child(id: u64) -> [Fact; 2] {
     let path = if id == 1 { "/".to_owned() } else { format!("/{id}") };
-    [Mark::new("actor.started").with("path", path), Mark::new("names.claimed").with("name", "n").with("token", id)]
+    [Fact::new("actor.started").with("path", path), Fact::new("names.claimed").with("name", "n").with("token", id)]
 }

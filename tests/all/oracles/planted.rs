@@ -3,7 +3,7 @@
 //! The model knows the true state of the cluster, so it knows which fact breaks which invariant.
 
 use super::legal::{LEDGER, PRIMARY, World, accepted, place, removed, stored};
-use contract::Mark;
+use contract::Fact;
 
 /// The verdict that a broken history must get.
 #[derive(Clone, Debug)]
@@ -106,7 +106,7 @@ impl World {
             if !active.is_empty() && self.expect_lost(&lost) {
                 self.say(
                     edge,
-                    Mark::new("custody.moved").with("from", place(edge, "active")).with("to", place(edge, "staging")),
+                    Fact::new("custody.moved").with("from", place(edge, "active")).with("to", place(edge, "staging")),
                 );
                 return true;
             }
@@ -154,19 +154,19 @@ impl World {
     }
 
     pub fn violates_delivery(&mut self, id: u64) -> bool {
-        let applied = |id: u64, lsn: usize| Mark::new("edge.ledger_applied").with("id", id).with("lsn", lsn);
+        let applied = |id: u64, lsn: usize| Fact::new("edge.ledger_applied").with("id", id).with("lsn", lsn);
         let held = self.ledger.contains(&id);
         let next = self.ledger.len();
-        let mark = match self.plant {
+        let fact = match self.plant {
             Some(Plant::ApplyTwice) if held => applied(id, next),
             Some(Plant::Phantom) => applied(UNKNOWN_RECORD, next),
             Some(Plant::SkipLsn) if !held && self.told_applied(self.ledger.first().copied()) => applied(id, next + 1),
             Some(Plant::ReuseLsn) if !held && next > 0 => applied(id, next - 1),
-            Some(Plant::FalseDuplicate) => Mark::new("edge.ledger_duplicate").with("id", UNKNOWN_RECORD),
+            Some(Plant::FalseDuplicate) => Fact::new("edge.ledger_duplicate").with("id", UNKNOWN_RECORD),
             _ => return false,
         };
         self.expect_next("exactly_once", "E2");
-        self.say(PRIMARY, mark);
+        self.say(PRIMARY, fact);
         true
     }
 
@@ -187,7 +187,7 @@ impl World {
     }
 
     fn told_applied(&self, id: Option<u64>) -> bool {
-        let applied = |mark: &Mark| mark.kind == "edge.ledger_applied" && mark.number("id") == id;
+        let applied = |fact: &Fact| fact.kind == "edge.ledger_applied" && fact.number("id") == id;
         id.is_some() && self.facts.iter().any(|seen| applied(&seen.mark))
     }
 

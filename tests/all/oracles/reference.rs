@@ -2,7 +2,7 @@
 //!
 //! It is slow but short. The oracle must agree with it on any history, however broken.
 
-use contract::{Mark, Observed, ProcessId};
+use contract::{Fact, Observed, ProcessId};
 use std::collections::{BTreeMap, BTreeSet};
 
 #[derive(Clone, Default)]
@@ -40,11 +40,11 @@ impl Reference {
                 place.found = false;
             }
         }
-        let (mark, owner) = (&seen.mark, seen.process.0);
-        match &*mark.kind {
+        let (fact, owner) = (&seen.mark, seen.process.0);
+        match &*fact.kind {
             "custody.stored" => {
-                let ids = mark.numbers("ids");
-                self.place(mark, "place", owner).ids.extend(ids);
+                let ids = fact.numbers("ids");
+                self.place(fact, "place", owner).ids.extend(ids);
                 None
             }
             "edge.ledger_applied" => {
@@ -52,25 +52,25 @@ impl Reference {
                 let ledger = self.ledgers.entry(owner).or_insert(own).clone();
                 let place = self.places.entry(ledger).or_default();
                 place.owner = owner;
-                place.ids.extend(mark.number("id"));
+                place.ids.extend(fact.number("id"));
                 None
             }
             "custody.moved" => {
-                let content = std::mem::take(&mut self.place(mark, "from", owner).ids);
-                self.replace(mark, "to", owner, content)
+                let content = std::mem::take(&mut self.place(fact, "from", owner).ids);
+                self.replace(fact, "to", owner, content)
             }
-            "custody.removed" => self.replace(mark, "place", owner, BTreeSet::new()),
+            "custody.removed" => self.replace(fact, "place", owner, BTreeSet::new()),
             "custody.found" => {
-                let place = self.place(mark, "place", owner);
+                let place = self.place(fact, "place", owner);
                 place.recovering = true;
                 place.found = false;
-                let verdict = self.replace(mark, "place", owner, mark.numbers("ids").into_iter().collect());
-                self.place(mark, "place", owner).found = true;
+                let verdict = self.replace(fact, "place", owner, fact.numbers("ids").into_iter().collect());
+                self.place(fact, "place", owner).found = true;
                 verdict
             }
-            "custody.recovered" => self.recovered(owner, mark.text("node").unwrap_or_default()),
+            "custody.recovered" => self.recovered(owner, fact.text("node").unwrap_or_default()),
             "custody.accepted" => {
-                let id = mark.number("id").unwrap_or_default();
+                let id = fact.number("id").unwrap_or_default();
                 self.accepted.insert(id);
                 let recovering = self.of(owner).any(|place| place.recovering);
                 self.judge(owner, &BTreeSet::from([id]), recovering.then_some(false), false)
@@ -79,10 +79,10 @@ impl Reference {
         }
     }
 
-    fn replace(&mut self, mark: &Mark, name: &str, owner: u32, content: BTreeSet<u64>) -> Option<&'static str> {
-        let place = self.place(mark, name, owner);
+    fn replace(&mut self, fact: &Fact, name: &str, owner: u32, content: BTreeSet<u64>) -> Option<&'static str> {
+        let place = self.place(fact, name, owner);
         let gone = &std::mem::replace(&mut place.ids, content) - &place.ids;
-        let staging = mark.text(name).is_some_and(|name| name.ends_with("/staging"));
+        let staging = fact.text(name).is_some_and(|name| name.ends_with("/staging"));
         let doubt = place.recovering.then_some(place.found && staging);
         self.judge(owner, &gone, doubt, staging)
     }
@@ -120,8 +120,8 @@ impl Reference {
         if promised { Some("E1") } else { (staging && !lost.is_empty()).then_some("E3") }
     }
 
-    fn place(&mut self, mark: &Mark, name: &str, owner: u32) -> &mut Place {
-        let name = mark.text(name).unwrap_or_default();
+    fn place(&mut self, fact: &Fact, name: &str, owner: u32) -> &mut Place {
+        let name = fact.text(name).unwrap_or_default();
         if name.ends_with("/ledger") {
             self.ledgers.insert(owner, name.to_owned());
         }

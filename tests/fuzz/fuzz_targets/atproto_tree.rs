@@ -27,7 +27,8 @@ fn commit(blocks: &mut Blocks, root: Cid, changes: &BTreeMap<String, Option<Cid>
 
 /// Two bytes say which record to change, and how.
 fn changes(bytes: &[u8]) -> BTreeMap<String, Option<Cid>> {
-    let change = |pair: &[u8; 2]| (format!("a/{}", pair[0]), (!pair[1].is_multiple_of(4)).then(|| Cid::of_cbor(&pair[1..])));
+    let change =
+        |pair: &[u8; 2]| (format!("a/{}", pair[0]), (!pair[1].is_multiple_of(4)).then(|| Cid::of_cbor(&pair[1..])));
     bytes.as_chunks::<2>().0.iter().map(change).collect()
 }
 

@@ -3,8 +3,8 @@
 
 use contract::Disk;
 use kit::FakeDisk;
-use log::{Failure, Log};
 use libfuzzer_sys::fuzz_target;
+use log::{Failure, Log};
 
 type Entry = Vec<u8>;
 

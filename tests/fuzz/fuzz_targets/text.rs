@@ -2,9 +2,9 @@
 //! Nor does reading the text as a history of facts, as EDN or as `Debug` text panic.
 #![no_main]
 
-use textio::input;
 use libfuzzer_sys::fuzz_target;
 use std::io::Read;
+use textio::input;
 
 fuzz_target!(|bytes: &[u8]| {
     oracles::fuzz_history(bytes);

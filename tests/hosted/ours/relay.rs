@@ -4,13 +4,13 @@
 use crate::{Share, machine};
 use atproto::message::{Change, Write};
 use atproto::wire::frame::Frame;
+use client::Client;
 use futures_util::StreamExt;
 use std::collections::BTreeMap;
 use std::path::Path;
 use std::time::Duration;
 use stormproof::actor::Retry;
 use stormproof::hosted::Result;
-use client::Client;
 use stormproof_node::node::{Catalog, Cluster, Embedded};
 use stormproof_systems::atproto::real::dial::{Dialer, Reach};
 use stormproof_systems::atproto::real::front;

@@ -1,15 +1,15 @@
 //! Runs the cases of `sim/simulator/kit/src/conformance` on the network code. The processes are real actors; their clocks and machines are
 //! madsim's, and their disks are fake.
 
-use kit::conformance;
-use kit::disk::FakeDisk;
 use crate::story::{Log, limits};
-use kit::conformance::{Case, Next, PATIENCE, Run, Strike};
 use contract::cell::{Blueprint, Cell, Stop};
 use contract::disk::Storage;
 use contract::host::{Host, Identity, Liveness};
 use contract::timer::Alarm;
-use contract::{Duration, Mark, Observed, Payload, Pid, ProcessId, Protocol, Time, Wall};
+use contract::{Duration, Fact, Observed, Payload, Pid, ProcessId, Protocol, Time, Wall};
+use kit::conformance;
+use kit::conformance::{Case, Next, PATIENCE, Run, Strike};
+use kit::disk::FakeDisk;
 use madsim::net::NetSim;
 use madsim::rand::{Rng, thread_rng};
 use madsim::runtime::{Handle, NodeHandle, Runtime};
@@ -45,7 +45,7 @@ fn one(seed: u64, case: Arc<Case>, log: &Log) -> u64 {
         let cluster = Cluster::start(&case);
         let mut run = Run::of(&case);
         loop {
-            let seen = take(&mut cluster.shared.lock().marks);
+            let seen = take(&mut cluster.shared.lock().facts);
             match run.see(&seen).unwrap_or_else(|broken| panic!("{broken}")) {
                 Next::Passed => break,
                 Next::Strike(strike) => {
@@ -79,7 +79,7 @@ struct Shared {
 
 #[derive(Default)]
 struct State {
-    marks: Vec<Observed>,
+    facts: Vec<Observed>,
     disks: BTreeMap<ProcessId, FakeDisk>,
     starts: BTreeMap<usize, u32>,
     /// Nodes with a process that halted.
@@ -254,9 +254,9 @@ impl Host for Process {
     fn storage(&mut self) -> &mut dyn Storage {
         &mut self.disk
     }
-    fn mark(&mut self, mark: Mark) {
-        let seen = Observed { at: self.now(), process: self.me, incarnation: self.incarnation, event: 0, mark };
-        self.shared.lock().marks.push(seen);
+    fn mark(&mut self, fact: Fact) {
+        let seen = Observed { at: self.now(), process: self.me, incarnation: self.incarnation, event: 0, mark: fact };
+        self.shared.lock().facts.push(seen);
     }
     fn choose(&mut self, _: &'static str) -> bool {
         false

@@ -54,7 +54,11 @@ fn sound(story: Story, command: &str, seeds: Range<u64>) -> bool {
     let swept = sweep::sweep(story, seeds, None);
     if let Some(failure) = &swept.failure {
         println!("seed {} failed: {}\n{}", failure.seed, failure.why, failure.log.join("\n"));
-        println!("repeat with: target/madsim/release/stormproof-madsim {command} {}..{}", failure.seed, failure.seed + 1);
+        println!(
+            "repeat with: target/madsim/release/stormproof-madsim {command} {}..{}",
+            failure.seed,
+            failure.seed + 1
+        );
         return false;
     }
     println!("{command}: {swept}, none failed");

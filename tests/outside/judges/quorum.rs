@@ -104,7 +104,7 @@ impl Oracle for Quorum {
             Fact::Reading {} => drop(self.reads.insert(seen.process, self.confirmed)),
             Fact::Read { index } => {
                 let least =
-                    self.reads.remove(&seen.process).ok_or_else(|| Self::invalid_mark(seen, "no read has begun"))?;
+                    self.reads.remove(&seen.process).ok_or_else(|| Self::invalid_fact(seen, "no read has begun"))?;
                 if index < least {
                     return Err(Self::broken("Q6", "a read is stale", format!("index {index} after {least}")));
                 }

@@ -20,9 +20,9 @@ pub fn content(len: usize) -> Vec<u8> {
 /// Does the work of a client's step as an operation. Faults keep pace with those, and a sweep reports how many met one.
 pub async fn operation<T>(client: u64, step: &Step, work: impl Future<Output = T>) -> T {
     let id = client << 32 | step.id;
-    mark(&Op { id, action: "step", input: step.id.into() }.into_mark());
+    mark(&Op { id, action: "step", input: step.id.into() }.into_fact());
     let output = work.await;
-    mark(&Done { id, outcome: Outcome::Ok, output: step.id.into() }.into_mark());
+    mark(&Done { id, outcome: Outcome::Ok, output: step.id.into() }.into_fact());
     output
 }
 

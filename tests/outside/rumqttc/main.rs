@@ -101,7 +101,7 @@ async fn publisher(publisher: Publisher) -> Result {
 
 async fn finish() -> Result {
     // The event loop has to go on. The oracle waits for what it still holds.
-    stormproof::hosted::mark(&stormproof::oracle::Mark::new("workload.done"));
+    stormproof::hosted::mark(&stormproof::oracle::Fact::new("workload.done"));
     std::future::pending().await
 }
 

@@ -105,12 +105,12 @@ pub fn unmet(rows: &[Row]) -> Vec<&'static str> {
 /// Runs one measurement and returns its nanoseconds per event.
 fn run(plan: &Arc<Plan>, faults: &[FaultSpec], seed: u64, events: u64) -> (f64, Vec<(FaultKind, FaultCount)>) {
     let mut world = steady::world(plan, faults.to_vec(), seed);
-    let mut marks = Vec::new();
+    let mut facts = Vec::new();
     let start = busy();
     while world.events() < events {
         world.run_until(world.now() + Duration::from_secs(1));
-        marks.clear();
-        world.take_marks(&mut marks);
+        facts.clear();
+        world.take_facts(&mut facts);
     }
     let nanos = (busy() - start) as f64 / world.events() as f64;
     (nanos, world.fault_counts())

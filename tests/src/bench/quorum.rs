@@ -197,7 +197,7 @@ pub struct Clients {
 }
 
 /// After how many answers the clients mark their progress.
-pub const MARK_EVERY: u64 = 1_000;
+pub const FACT_EVERY: u64 = 1_000;
 
 /// The record that a client sends as number `serial`.
 pub fn record(client: u32, serial: u64) -> Record {
@@ -234,7 +234,7 @@ impl Actor for Clients {
         if let Inbox::Message(Message::Appended { client, serial }) = message {
             assert!(serial + 1 == self.next[client as usize], "one append under way a client");
             self.answered += 1;
-            if self.answered.is_multiple_of(MARK_EVERY) {
+            if self.answered.is_multiple_of(FACT_EVERY) {
                 ctx.mark(mark!("bench.answered", count = self.answered));
             }
             self.ask(client, ctx);

@@ -40,7 +40,7 @@ pub fn readings(run: &Run, process: u32) -> Vec<Reading> {
         let (mono, wall) = (number(seen.mark.number("mono"))?, number(seen.mark.number("wall"))?);
         Some(Reading { at: seen.at.0 as i64, mono, wall })
     };
-    run.marks(process, "probe.round").filter_map(read).collect()
+    run.facts(process, "probe.round").filter_map(read).collect()
 }
 
 /// Checks that a wrong date does not affect the monotonic clock and the timers that run on it.

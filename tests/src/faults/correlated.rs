@@ -33,7 +33,7 @@ fn injections(run: &Run) -> Vec<u64> {
 fn zone_power() -> Shown {
     let run = Run::with(FaultKind::PowerLoss, 31, |spec| for_all(spec, Scope::Zone), |settings| settings.zones = 2);
     let mut down: BTreeMap<u64, BTreeSet<u32>> = BTreeMap::new();
-    for seen in run.marks.iter().filter(|seen| seen.mark.kind == "system.exit") {
+    for seen in run.facts.iter().filter(|seen| seen.mark.kind == "system.exit") {
         assert_eq!(seen.mark.text("reason"), Some("power"));
         down.entry(seen.at.0).or_default().insert(seen.process.0);
     }
@@ -57,7 +57,7 @@ fn every_disk_full() -> Shown {
     let mut refused = 0;
     for window in begins.windows(2).take(begins.len() - 2) {
         let met = (0..4).filter(|probe| {
-            let mut errors = run.marks(*probe, "probe.error");
+            let mut errors = run.facts(*probe, "probe.error");
             errors.any(|seen| {
                 (window[0]..window[1]).contains(&seen.at.0)
                     && seen.mark.text("error").is_some_and(|error| error.contains("ENOSPC"))
@@ -66,7 +66,7 @@ fn every_disk_full() -> Shown {
         assert_eq!(met.count(), 4, "all disks are full after {} ns", window[0]);
         refused += 1;
     }
-    assert!(run.marks(2, "probe.round").count() > 900, "and all are relieved");
+    assert!(run.facts(2, "probe.round").count() > 900, "and all are relieved");
     run.shown(format!("{refused} times all four probes met ENOSPC in the same occurrence"))
 }
 
@@ -100,11 +100,11 @@ fn zone_partition() -> Shown {
 /// For each start of a probe, whether a crash followed right after it.
 fn struck_starts(run: &Run) -> Vec<bool> {
     let ends: Vec<u64> = run
-        .marks(0, "system.exit")
+        .facts(0, "system.exit")
         .filter(|seen| seen.mark.text("reason") == Some("crash"))
         .map(|seen| seen.at.0)
         .collect();
-    let starts = run.marks(0, "system.boot").map(|seen| seen.at.0);
+    let starts = run.facts(0, "system.boot").map(|seen| seen.at.0);
     starts.map(|start| ends.iter().any(|end| (start..start + SOON).contains(end))).collect()
 }
 
@@ -134,7 +134,7 @@ fn restart_loop() -> Shown {
 
 fn cut_after_a_mark() -> Shown {
     let run = Run::of(FaultKind::Partition, 36, |spec| injected(spec).after = Some("probe.round".into()));
-    let rounds: Vec<u64> = run.marks(0, "probe.round").map(|seen| seen.at.0).collect();
+    let rounds: Vec<u64> = run.facts(0, "probe.round").map(|seen| seen.at.0).collect();
     let since = |injection: &u64| {
         rounds.iter().rev().find(|round| *round < injection).map_or(u64::MAX, |round| injection - round)
     };

@@ -25,12 +25,12 @@ pub const ALL: &[Experiment] = &[
 fn only_the_struck_is_damaged(run: &Run) {
     assert_eq!(run.world.damaged().iter().copied().collect::<Vec<_>>(), [NodeId(0)]);
     run.others_are_well();
-    assert_eq!(run.marks(2, "keeper.bad").count(), 0);
+    assert_eq!(run.facts(2, "keeper.bad").count(), 0);
 }
 
 /// How often the keeper detected this kind of damage while it ran.
 fn bad(run: &Run, what: &str) -> usize {
-    run.marks(0, "keeper.bad").filter(|seen| seen.mark.text("what") == Some(what)).count()
+    run.facts(0, "keeper.bad").filter(|seen| seen.mark.text("what") == Some(what)).count()
 }
 
 /// How many blocks on a node's disk are wrong at the end of the run.
@@ -41,7 +41,7 @@ fn bad_blocks(run: &Run, node: u32) -> usize {
 
 fn bit_rot() -> Shown {
     let run = keepers(FaultKind::BitRot, 1, |spec| injected(spec).chance_ppm = 800_000);
-    assert_eq!(run.marks(0, "probe.error").count(), 0, "rotten bytes are read without an error");
+    assert_eq!(run.facts(0, "probe.error").count(), 0, "rotten bytes are read without an error");
     let (records, log) = (bad(&run, "record"), run.world.read_file(NodeId(0), LOG).unwrap_or_default());
     let (_, _, wrong) = judge_log(&log);
     assert!(records > 0 && wrong > 0, "{records} reads of {wrong} rotten records");
@@ -53,16 +53,16 @@ fn latent_error() -> Shown {
     let run = keepers(FaultKind::LatentError, 2, |spec| injected(spec).chance_ppm = 800_000);
     let errors = run.errors("read");
     assert!(!errors.is_empty() && errors.iter().all(|error| error.contains("EIO")), "{errors:?}");
-    assert_eq!(run.marks(0, "probe.error").count(), errors.len(), "only reads fail");
+    assert_eq!(run.facts(0, "probe.error").count(), errors.len(), "only reads fail");
     assert_eq!(errors.len() as u64, run.count.fired);
-    assert_eq!(run.marks(0, "keeper.bad").count(), 0, "and none gives wrong bytes");
+    assert_eq!(run.facts(0, "keeper.bad").count(), 0, "and none gives wrong bytes");
     only_the_struck_is_damaged(&run);
     run.shown(format!("EIO at {} reads, at no write", errors.len()))
 }
 
 fn misdirected_write() -> Shown {
     let run = keepers(FaultKind::MisdirectedWrite, 3, |spec| injected(spec).chance_ppm = 100_000);
-    assert_eq!(run.marks(0, "probe.error").count(), 0, "every write reports success");
+    assert_eq!(run.facts(0, "probe.error").count(), 0, "every write reports success");
     let log = run.world.read_file(NodeId(0), LOG).unwrap_or_default();
     let ((_, holes, wrong), stale) = (judge_log(&log), bad(&run, "stale"));
     assert!(holes > 0, "what should have been written is not there");
@@ -77,7 +77,7 @@ fn misdirected_write() -> Shown {
 
 fn misdirected_read() -> Shown {
     let run = keepers(FaultKind::MisdirectedRead, 4, |spec| injected(spec).chance_ppm = 200_000);
-    assert_eq!(run.marks(0, "probe.error").count(), 0, "every read reports success");
+    assert_eq!(run.facts(0, "probe.error").count(), 0, "every read reports success");
     let (records, blocks) = (bad(&run, "record"), bad(&run, "alien") + bad(&run, "stale") + bad(&run, "torn"));
     assert!(records > 0 && blocks > 0, "{records} records and {blocks} blocks from elsewhere");
     let (_, holes, wrong) = judge_log(&run.world.read_file(NodeId(0), LOG).unwrap_or_default());
@@ -131,9 +131,9 @@ fn found(profile: Profile) -> (Run, Found) {
     let mut last = None;
     for seed in 0..4 {
         let run = Run::on(keeper::plan(4), FaultKind::PowerLoss, seed, |_| {}, |it| it.disk.profile = profile);
-        let flags = |fact| run.marks(0, "keeper.found").filter(|seen| seen.mark.flag(fact) == Some(true)).count();
+        let flags = |fact| run.facts(0, "keeper.found").filter(|seen| seen.mark.flag(fact) == Some(true)).count();
         let some = |fact| run.numbers(0, "keeper.found", fact).iter().filter(|count| **count > 0).count();
-        found.boots += run.marks(0, "keeper.found").count();
+        found.boots += run.facts(0, "keeper.found").count();
         found.holes += some("holes");
         found.wrong += some("wrong");
         found.torn += run.numbers(0, "keeper.found", "torn").iter().sum::<u64>();

@@ -17,7 +17,7 @@ pub const ALL: &[Experiment] = &[
 
 /// The times at which a probe received notes, in order.
 fn arrivals(run: &Run, process: u32) -> Vec<u64> {
-    run.marks(process, "probe.heard").map(|seen| seen.at.0).collect()
+    run.facts(process, "probe.heard").map(|seen| seen.at.0).collect()
 }
 
 /// The longest time in which a probe received nothing, in milliseconds.
@@ -160,7 +160,7 @@ fn slow_machine() -> Shown {
     assert!(slow > 10, "{slow} notes were waited for");
     let round = super::storage::longest_round(&run);
     assert!(round >= 80, "a round writes and syncs, and takes {round} ms");
-    assert_eq!(run.marks(0, "probe.error").count(), 0, "slow calls succeed");
+    assert_eq!(run.facts(0, "probe.error").count(), 0, "slow calls succeed");
     run.others_are_well();
     run.shown(format!(
         "{slow} notes taken 40 ms or more after the one before; a round on the disk takes up to {round} ms"

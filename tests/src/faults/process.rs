@@ -24,7 +24,7 @@ fn process_crash() -> Shown {
     assert!(run.numbers(0, "probe.boot", "host_boot").iter().all(|boot| *boot == 1), "the machine stays up");
     let pids = run.numbers(0, "probe.boot", "pid");
     assert!(pids.len() as u64 >= run.count.fired && pids.windows(2).all(|pair| pair[0] != pair[1]), "{pids:?}");
-    assert_eq!(run.marks(0, "system.exit").count() as u64, run.count.fired);
+    assert_eq!(run.facts(0, "system.exit").count() as u64, run.count.fired);
     run.others_are_well();
     run.shown(format!("{} starts of one process on one boot of its machine", pids.len()))
 }
@@ -44,7 +44,7 @@ fn power_loss() -> Shown {
 
 /// The pauses of the affected probe: gaps between two rounds that only a pause explains, in milliseconds.
 fn stops(run: &Run) -> Vec<u64> {
-    let rounds: Vec<u64> = run.marks(0, "probe.round").map(|seen| seen.at.0).collect();
+    let rounds: Vec<u64> = run.facts(0, "probe.round").map(|seen| seen.at.0).collect();
     let gaps = rounds.windows(2).map(|pair| (pair[1] - pair[0]) / 1_000_000);
     gaps.filter(|gap| *gap >= 200).collect()
 }
@@ -59,7 +59,7 @@ fn pause() -> Shown {
     let run = Run::of(FaultKind::Pause, 14, |_| {});
     let stops = stops(&run);
     assert!(!stops.is_empty(), "no round for a while");
-    assert_eq!(run.marks(0, "probe.boot").count(), 1, "it is not started again");
+    assert_eq!(run.facts(0, "probe.boot").count(), 1, "it is not started again");
     let heard = run.heard(0);
     assert!(heard.windows(2).all(|pair| pair[1] == pair[0] + 1), "what arrived meanwhile is heard later");
     run.others_are_well();
@@ -68,14 +68,14 @@ fn pause() -> Shown {
 
 /// How long each note of the affected probe took to arrive, in milliseconds. Usually at most 5.
 fn under_way(run: &Run) -> Vec<u64> {
-    let left: Vec<u64> = run.marks(0, "probe.round").map(|seen| seen.at.0).collect();
-    let heard = run.marks(1, "probe.heard").filter_map(|seen| Some((seen.mark.number("serial")?, seen.at.0)));
+    let left: Vec<u64> = run.facts(0, "probe.round").map(|seen| seen.at.0).collect();
+    let heard = run.facts(1, "probe.heard").filter_map(|seen| Some((seen.mark.number("serial")?, seen.at.0)));
     heard.map(|(serial, at)| (at - left[serial as usize - 1]) / 1_000_000).collect()
 }
 
 fn zombie() -> Shown {
     let run = Run::of(FaultKind::Zombie, 14, |_| {});
-    assert!(!stops(&run).is_empty() && run.marks(0, "probe.boot").count() == 1, "it stands still and resumes");
+    assert!(!stops(&run).is_empty() && run.facts(0, "probe.boot").count() == 1, "it stands still and resumes");
     let queued: Vec<u64> = under_way(&run).into_iter().filter(|late| *late >= 200).collect();
     assert!(!queued.is_empty(), "something that it had sent leaves after the pause");
     assert!(heard_all(&run, 0) && heard_all(&run, 1), "nothing is lost in either direction");
@@ -88,7 +88,7 @@ fn zombie() -> Shown {
 
 fn version_skew() -> Shown {
     let run = Run::of(FaultKind::VersionSkew, 15, |spec| spec.lasts = Span::millis(900, 1_500));
-    let exits: Vec<&str> = run.marks(0, "system.exit").filter_map(|seen| seen.mark.text("reason")).collect();
+    let exits: Vec<&str> = run.facts(0, "system.exit").filter_map(|seen| seen.mark.text("reason")).collect();
     let (upgrades, rollbacks): (Vec<&str>, Vec<&str>) = exits.iter().partition(|reason| **reason == "upgrade");
     assert!(rollbacks.iter().all(|reason| *reason == "rollback"), "{exits:?}");
     assert!(upgrades.len() > 5 && upgrades.len().abs_diff(rollbacks.len()) <= 1, "{exits:?}");
@@ -98,7 +98,7 @@ fn version_skew() -> Shown {
     let to_second = run.numbers(0, "probe.heard", "build").len();
     let spans = second_build(&run);
     let inside = |at: u64| spans.iter().any(|(from, to)| (*from..*to).contains(&at));
-    let from_second = run.marks(1, "probe.heard").filter(|seen| inside(seen.at.0)).count();
+    let from_second = run.facts(1, "probe.heard").filter(|seen| inside(seen.at.0)).count();
     assert!(to_second > 100 && from_second > 100, "{to_second} notes to the second build, {from_second} from it");
     let refused = run.world.trace().iter().filter(|line| line.what == "refuse").count();
     assert!(refused > 20, "{refused} notes of the second protocol are refused");
@@ -121,7 +121,7 @@ fn version_skew() -> Shown {
 
 fn lasting_upgrade() -> Shown {
     let run = Run::of(FaultKind::VersionSkew, 15, |spec| injected(spec).variant = Some(FaultVariant::Stays));
-    let exits: Vec<&str> = run.marks(0, "system.exit").filter_map(|seen| seen.mark.text("reason")).collect();
+    let exits: Vec<&str> = run.facts(0, "system.exit").filter_map(|seen| seen.mark.text("reason")).collect();
     assert_eq!(exits, ["upgrade"]);
     assert!(run.count.asked > 1, "later occurrences change nothing");
     let notes = run.numbers(0, "probe.heard", "build").len();
@@ -132,7 +132,7 @@ fn lasting_upgrade() -> Shown {
 /// The periods in which the second build ran on the affected node.
 fn second_build(run: &Run) -> Vec<(u64, u64)> {
     let boots: Vec<(u64, bool)> =
-        run.marks(0, "probe.boot").map(|seen| (seen.at.0, seen.mark.number("build") == Some(2))).collect();
+        run.facts(0, "probe.boot").map(|seen| (seen.at.0, seen.mark.number("build") == Some(2))).collect();
     let ends = boots.iter().skip(1).map(|boot| boot.0).chain([20 * SECOND]);
     boots.iter().zip(ends).filter(|(boot, _)| boot.1).map(|(boot, end)| (boot.0, end)).collect()
 }
@@ -140,7 +140,7 @@ fn second_build(run: &Run) -> Vec<(u64, u64)> {
 /// How often the second build found the first one's last record in its file, and vice versa.
 fn found_what_the_other_wrote(run: &Run) -> (usize, usize) {
     let (mut read, mut wrote) = ((0, 0), (0, 0));
-    for seen in run.marks.iter().filter(|seen| seen.process.0 == 0) {
+    for seen in run.facts.iter().filter(|seen| seen.process.0 == 0) {
         let (kind, build) = (seen.mark.kind.as_ref(), seen.mark.number("build").unwrap_or(1));
         if kind == "probe.round" {
             wrote = (build, seen.mark.number("serial").unwrap_or(0));
@@ -163,10 +163,10 @@ fn neighbours(kind: FaultKind, adjust: impl FnOnce(&mut FaultSpec)) -> Run {
 fn process_loss() -> Shown {
     let run = neighbours(FaultKind::ProcessLoss, |_| {});
     assert_eq!(run.count.fired, 2, "the last of its kind is spared");
-    let last_round = |process| run.marks(process, "neighbour.round").last().map_or(0, |seen| seen.at.0);
+    let last_round = |process| run.facts(process, "neighbour.round").last().map_or(0, |seen| seen.at.0);
     let lives = (0..3).filter(|process| last_round(*process) > 19 * SECOND).count();
     assert_eq!((lives, run.world.lost().count()), (1, 2), "what is lost never comes back");
-    let alone = run.marks.iter().filter(|seen| seen.mark.number("dead") == Some(2)).count();
+    let alone = run.facts.iter().filter(|seen| seen.mark.number("dead") == Some(2)).count();
     assert!(alone > 100, "and is dead to who asks");
     run.shown(format!("2 of 3 processes of a kind gone for good; the third finds them dead {alone} times"))
 }
@@ -183,15 +183,15 @@ fn other_users() -> Shown {
 
 fn child_crash() -> Shown {
     let run = Run::on(parent::plan(), FaultKind::ChildCrash, 1, |_| {}, |_| {});
-    let victims: Vec<&str> = run.marks(0, "actor.decided").filter_map(|seen| seen.mark.text("path")).collect();
+    let victims: Vec<&str> = run.facts(0, "actor.decided").filter_map(|seen| seen.mark.text("path")).collect();
     assert_eq!((victims.len() as u64, BTreeSet::from_iter(&victims).len()), (run.count.fired, 3));
-    assert_eq!(run.marks(0, "system.boot").count(), 1, "their process goes on");
+    assert_eq!(run.facts(0, "system.boot").count(), 1, "their process goes on");
     run.shown(format!("{} failures among 3 children, in one start of their process", victims.len()))
 }
 
 fn node_join() -> Shown {
     let run = Run::of(FaultKind::NodeJoin, 1, |_| {});
-    let boots: Vec<u64> = run.marks(0, "probe.boot").map(|seen| seen.at.0).collect();
+    let boots: Vec<u64> = run.facts(0, "probe.boot").map(|seen| seen.at.0).collect();
     assert!(matches!(boots[..], [at] if at >= SECOND / 5) && run.count.fired == 1, "{boots:?}");
     run.others_are_well();
     run.shown(format!("the node starts for the first time after {} ms", boots[0] / 1_000_000))
@@ -201,8 +201,8 @@ fn node_leave() -> Shown {
     let mut run = Run::of(FaultKind::NodeLeave, 1, |_| {});
     run.world.heal();
     run.world.run_until(contract::Time(30 * SECOND));
-    run.world.take_marks(&mut run.marks);
-    let last = run.marks(0, "probe.round").last().map_or(0, |seen| seen.at.0);
+    run.world.take_facts(&mut run.facts);
+    let last = run.facts(0, "probe.round").last().map_or(0, |seen| seen.at.0);
     assert!((1..=SECOND).contains(&last) && run.count.fired == 1, "{last}");
     run.others_are_well();
     run.shown(format!("the node is last heard of after {} ms, and healing does not bring it back", last / 1_000_000))

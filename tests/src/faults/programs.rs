@@ -30,11 +30,11 @@ fn dns_failure() -> Shown {
         Ok(())
     });
     let run = run(FaultVariant::DnsFailure, script);
-    let failed = run.marks(0, "lookup.failed").count();
-    let answered = run.marks(0, "lookup.answered").count();
+    let failed = run.facts(0, "lookup.failed").count();
+    let answered = run.facts(0, "lookup.answered").count();
     assert_eq!(failed as u64, run.count.fired);
     assert!(answered > failed, "lookups work between the occurrences");
-    assert_eq!(run.marks(1, "lookup.failed").count(), 0, "other nodes are spared");
+    assert_eq!(run.facts(1, "lookup.failed").count(), 0, "other nodes are spared");
     run.shown(format!("{failed} of {} lookups failed", failed + answered))
 }
 
@@ -47,9 +47,9 @@ fn sigterm() -> Shown {
         Ok(())
     });
     let run = run(FaultVariant::Sigterm, script);
-    let drained = run.marks(0, "program.drained").count();
+    let drained = run.facts(0, "program.drained").count();
     assert_eq!(drained as u64, run.count.fired);
-    assert!(run.marks(0, "system.exit").all(|seen| seen.mark.text("reason") == Some("stop")));
+    assert!(run.facts(0, "system.exit").all(|seen| seen.mark.text("reason") == Some("stop")));
     run.shown(format!("the program shut down in order {drained} times"))
 }
 
@@ -66,7 +66,7 @@ fn unreachable() -> Shown {
         Ok(())
     });
     let run = run(FaultVariant::Unreachable, script);
-    let missing = run.marks(1, "route.missing").count();
-    assert!(missing > 0 && run.marks(1, "route.found").count() > missing);
+    let missing = run.facts(1, "route.missing").count();
+    assert!(missing > 0 && run.facts(1, "route.found").count() > missing);
     run.shown(format!("a peer had no route to the node {missing} times"))
 }

@@ -16,7 +16,7 @@ pub struct Run {
     /// The world at the end of the run.
     pub world: World,
     /// Every fact, in order.
-    pub marks: Vec<Observed>,
+    pub facts: Vec<Observed>,
     /// How often the fault was requested and fired.
     pub count: FaultCount,
 }
@@ -52,14 +52,14 @@ impl Run {
             Settings { faults: vec![spec], trace_capacity: 100_000, narrate: true, ..Settings::default() };
         set(&mut settings);
         let mut world = World::new(plan, &settings, seed);
-        let mut marks = Vec::new();
+        let mut facts = Vec::new();
         world.run_until(Time(WHOLE));
-        world.take_marks(&mut marks);
+        world.take_facts(&mut facts);
         let counts = world.fault_counts();
         let count = counts.iter().find(|(asked, _)| *asked == kind).map(|(_, count)| *count).unwrap_or_default();
         assert!(count.asked > 5, "{} was asked {} times", kind.name(), count.asked);
         assert!(count.fired > 0, "{} never fired", kind.name());
-        Run { world, marks, count }
+        Run { world, facts, count }
     }
 
     /// The run's row of the table.
@@ -68,18 +68,18 @@ impl Run {
     }
 
     /// The facts of one kind from one probe.
-    pub fn marks<'a>(&'a self, process: u32, kind: &'a str) -> impl Iterator<Item = &'a Observed> {
-        self.marks.iter().filter(move |seen| seen.process.0 == process && seen.mark.kind == kind)
+    pub fn facts<'a>(&'a self, process: u32, kind: &'a str) -> impl Iterator<Item = &'a Observed> {
+        self.facts.iter().filter(move |seen| seen.process.0 == process && seen.mark.kind == kind)
     }
 
     /// The values of the field `fact` in the facts of one kind from one probe.
     pub fn numbers(&self, process: u32, kind: &str, fact: &str) -> Vec<u64> {
-        self.marks(process, kind).filter_map(|seen| seen.mark.number(fact)).collect()
+        self.facts(process, kind).filter_map(|seen| seen.mark.number(fact)).collect()
     }
 
     /// The errors that the affected probe got from one kind of call.
     pub fn errors(&self, call: &str) -> Vec<String> {
-        let errors = self.marks(0, "probe.error").filter(|seen| seen.mark.text("call") == Some(call));
+        let errors = self.facts(0, "probe.error").filter(|seen| seen.mark.text("call") == Some(call));
         errors.map(|seen| seen.mark.text("error").unwrap_or_default().to_owned()).collect()
     }
 
@@ -90,8 +90,8 @@ impl Run {
 
     /// Checks that a node without the fault was not disturbed.
     pub fn others_are_well(&self) {
-        assert!(self.marks(2, "probe.round").count() > 900, "a node that was not struck goes on");
-        assert_eq!(self.marks(2, "probe.error").count(), 0);
+        assert!(self.facts(2, "probe.round").count() > 900, "a node that was not struck goes on");
+        assert_eq!(self.facts(2, "probe.error").count(), 0);
     }
 }
 

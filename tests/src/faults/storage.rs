@@ -38,7 +38,7 @@ fn lose_power(settings: &mut Settings, profile: Profile) {
 
 /// The longest time between two rounds of the affected probe, in milliseconds.
 pub(super) fn longest_round(run: &Run) -> u64 {
-    let rounds: Vec<u64> = run.marks(0, "probe.round").map(|seen| seen.at.0).collect();
+    let rounds: Vec<u64> = run.facts(0, "probe.round").map(|seen| seen.at.0).collect();
     rounds.windows(2).map(|pair| (pair[1] - pair[0]) / 1_000_000).max().unwrap_or(0)
 }
 
@@ -48,10 +48,10 @@ fn disk_full() -> Shown {
     for errors in &errors {
         assert!(!errors.is_empty() && errors.iter().all(|error| error.contains("ENOSPC")), "{errors:?}");
     }
-    let short = run.marks(0, "probe.short").count();
+    let short = run.facts(0, "probe.short").count();
     assert!(short > 0, "a write ends short before the disk is full");
-    let last = run.marks(0, "probe.error").last().map(|seen| seen.event);
-    assert!(run.marks(0, "probe.round").last().map(|seen| seen.event) > last, "rounds succeed after relief");
+    let last = run.facts(0, "probe.error").last().map(|seen| seen.event);
+    assert!(run.facts(0, "probe.round").last().map(|seen| seen.event) > last, "rounds succeed after relief");
     run.others_are_well();
     let [appends, syncs, renames] = errors.map(|errors| errors.len());
     run.shown(format!("ENOSPC at {appends} appends, {syncs} syncs and {renames} renames, after {short} short writes"))
@@ -74,7 +74,7 @@ fn fsync_failure() -> Shown {
     assert!(errors.iter().all(|error| error.contains("EIO")), "{errors:?}");
     let boot = run.errors("boot");
     assert!(errors.len() + boot.len() >= run.count.fired as usize, "each is seen");
-    assert_eq!(run.marks(0, "probe.error").count(), errors.len() + boot.len(), "and nothing else fails");
+    assert_eq!(run.facts(0, "probe.error").count(), errors.len() + boot.len(), "and nothing else fails");
     let holes: u64 = run.numbers(0, "keeper.found", "holes").iter().sum();
     assert_eq!(holes, 0, "a later sync saves what an earlier one did not");
     run.others_are_well();
@@ -101,7 +101,7 @@ fn slow_disk() -> Shown {
     // Slow calls delay the next round, because the timer waits until they end.
     let (usual, slow) = (longest_round(&quick), longest_round(&run));
     assert!(slow > 3 * usual, "{slow} against {usual} ms");
-    assert_eq!(run.marks(0, "probe.error").count(), 0, "slow calls succeed");
+    assert_eq!(run.facts(0, "probe.error").count(), 0, "slow calls succeed");
     run.others_are_well();
     run.shown(format!("the longest round takes {slow} ms instead of {usual} ms, no error"))
 }
@@ -110,17 +110,17 @@ fn hung_disk() -> Shown {
     let run = keepers(FaultKind::HungDisk, 7, |spec| spec.lasts = Span::millis(400, 400));
     let longest = longest_round(&run);
     assert!((300..450).contains(&longest), "a call that hung returned at the end of the occurrence: {longest} ms");
-    assert_eq!(run.marks(0, "probe.error").count(), 0, "and it succeeded");
+    assert_eq!(run.facts(0, "probe.error").count(), 0, "and it succeeded");
     run.others_are_well();
     run.shown(format!("{} calls hung; the longest round took {longest} ms of 400, no error", run.count.fired))
 }
 
 fn read_only() -> Shown {
     let run = Run::of(FaultKind::ReadOnly, 18, |_| {});
-    let errors: Vec<&str> = run.marks(0, "probe.error").filter_map(|seen| seen.mark.text("error")).collect();
+    let errors: Vec<&str> = run.facts(0, "probe.error").filter_map(|seen| seen.mark.text("error")).collect();
     assert!(errors.len() > 10 && errors.iter().all(|error| error.contains("EROFS")), "{errors:?}");
-    let first = run.marks(0, "probe.error").next().map(|seen| seen.event);
-    let later = run.marks(0, "probe.round").filter(|seen| Some(seen.event) > first).count();
+    let first = run.facts(0, "probe.error").next().map(|seen| seen.event);
+    let later = run.facts(0, "probe.round").filter(|seen| Some(seen.event) > first).count();
     assert!(later > errors.len() + 50, "{later} rounds, {} refused: it is mounted again in between", errors.len());
     run.others_are_well();
     run.shown(format!("EROFS at {} changes, {} rounds undisturbed in between", errors.len(), later - errors.len()))
@@ -130,7 +130,7 @@ fn inode_exhaustion() -> Shown {
     let run = keepers(FaultKind::InodeExhaustion, 8, |_| {});
     let creations = run.errors("create");
     assert!(!creations.is_empty() && creations.iter().all(|error| error.contains("ENOSPC")), "{creations:?}");
-    assert_eq!(run.marks(0, "probe.error").count(), creations.len(), "writes, syncs, renames and opens succeed");
+    assert_eq!(run.facts(0, "probe.error").count(), creations.len(), "writes, syncs, renames and opens succeed");
     run.others_are_well();
     run.shown(format!("ENOSPC at {} creations, at no write", creations.len()))
 }
@@ -138,8 +138,8 @@ fn inode_exhaustion() -> Shown {
 fn too_many_open() -> Shown {
     let run = keepers(FaultKind::TooManyOpen, 9, |_| {});
     let opens = run.errors("open").len() + run.errors("create").len();
-    assert!(run.marks(0, "probe.error").all(|seen| seen.mark.text("error").is_some_and(|it| it.contains("EMFILE"))));
-    assert_eq!(run.marks(0, "probe.error").count(), opens, "files that are open go on");
+    assert!(run.facts(0, "probe.error").all(|seen| seen.mark.text("error").is_some_and(|it| it.contains("EMFILE"))));
+    assert_eq!(run.facts(0, "probe.error").count(), opens, "files that are open go on");
     run.others_are_well();
     run.shown(format!("EMFILE at {opens} opens, none at a file that was open"))
 }
@@ -149,7 +149,7 @@ fn short_io() -> Shown {
     let (writes, reads) = (run.numbers(0, "probe.short", "written"), run.numbers(0, "keeper.short_read", "read"));
     assert!(writes.len() > 10 && writes.iter().all(|count| (1..700).contains(count)), "{writes:?}");
     assert!(reads.len() > 10 && reads.iter().all(|count| (1..700).contains(count)), "{reads:?}");
-    assert_eq!(run.marks(0, "probe.error").count(), 0);
+    assert_eq!(run.facts(0, "probe.error").count(), 0);
     let log = run.world.read_file(NodeId(0), LOG).unwrap_or_default();
     let (right, holes, wrong) = judge_log(&log);
     assert!(right > 900 && holes + wrong == 0, "who goes on after a short write has written everything");

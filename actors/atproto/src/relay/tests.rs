@@ -364,8 +364,8 @@ fn a_relay_is_not_ready_while_no_server_replies() {
             rig.cell.fire(alarm, &mut rig.host).unwrap();
         }
         let mut meter = Meter::new(&crate::METRICS[0]);
-        for mark in &rig.host.marks {
-            meter.see(mark);
+        for fact in &rig.host.facts {
+            meter.see(fact);
         }
         meter.is_ready()
     };

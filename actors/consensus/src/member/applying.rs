@@ -2,8 +2,8 @@
 
 use super::Member;
 use super::backlog::{Loading, Unfinished, full_slice, slice};
+use super::facts::{entry_digest, linearization_point, text};
 use super::logged::{Logged, Reader};
-use super::marks::{entry_digest, linearization_point, text};
 use super::refusals::explained;
 use super::serving::Serving;
 use crate::raft::restore::is_jump;

@@ -3,7 +3,7 @@
 //! A watch that has waited long enough is told up to which revision nothing has changed. That is confirmed like a read,
 //! so a replica that is cut off rejects the watch instead of reporting that nothing has changed.
 
-use super::marks::linearization_point;
+use super::facts::linearization_point;
 use super::serving::Serving;
 use super::transfers::{Caller, Transfers};
 use super::{Member, Timer};

@@ -1,7 +1,7 @@
 //! The core's inputs for one event, and the actions that it requests.
 
 use super::types::{Body, Entry, MemberId, Snapshot};
-use contract::{Duration, Mark, Time};
+use contract::{Duration, Fact, Time};
 
 /// The inputs for one event: the core reads no clock and no random source of its own.
 pub struct Io<'t> {
@@ -16,8 +16,8 @@ pub struct Io<'t> {
 }
 
 impl Io<'_> {
-    pub(super) fn mark(&mut self, mark: Mark) {
-        self.effects.push(Effect::Mark(mark));
+    pub(super) fn mark(&mut self, fact: Fact) {
+        self.effects.push(Effect::Fact(fact));
     }
 }
 
@@ -57,7 +57,7 @@ pub enum Effect {
         term: u64,
     },
     /// A trace event for oracles and coverage.
-    Mark(Mark),
+    Fact(Fact),
 }
 
 component::config! {

@@ -38,7 +38,7 @@ use crate::raft::restore::raise_term;
 use ahead::Ahead;
 use component::operator::restored_at;
 use component::{Call, Ctx, Service};
-use contract::mark::Meaning;
+use contract::fact::Meaning;
 use contract::{Actor, Blob, Context, Disk, DiskError, Duration, Halt, Time, limit, mark};
 use kept::{Kept, Snapshot};
 use log::{Failure, Names, Reserve, Segment};

@@ -79,7 +79,7 @@ fn a_quiet_cluster_refuses_no_large_write() {
     let rig = Rig { counts: vec![("rcs", 3), ("rcs_bulk", 1)], choices: Vec::new(), ..rig(3) };
     let mut run = rig.quiet(1);
     assert!(run.run(120, true).unwrap(), "{}", run.explain());
-    let has = |kind| run.marks.iter().any(|seen| seen.mark.kind == kind);
+    let has = |kind| run.facts.iter().any(|seen| seen.mark.kind == kind);
     assert!(has("value.written") && !has("value.refused"));
 }
 
@@ -90,7 +90,7 @@ fn a_watcher_of_all_keys_goes_on_after_a_reply_that_is_too_large() {
     let meets_one = |seed| {
         let mut run = rig.quiet(seed);
         assert!(run.run(120, true).unwrap(), "{}", run.explain());
-        run.marks.iter().any(|seen| seen.mark.kind == "member.answer_too_large")
+        run.facts.iter().any(|seen| seen.mark.kind == "member.answer_too_large")
     };
     assert!((0..8).any(meets_one));
 }
@@ -140,13 +140,13 @@ fn followers_forget_abandoned_replies_too() {
     };
     let mut run = rig.quiet(1);
     run.run(30, true).unwrap();
-    let marks = |kind: &'static str| run.marks.iter().filter(move |seen| seen.mark.kind == kind);
-    let members: BTreeSet<_> = marks("test.late_fetch").map(|seen| seen.process).collect();
+    let facts = |kind: &'static str| run.facts.iter().filter(move |seen| seen.mark.kind == kind);
+    let members: BTreeSet<_> = facts("test.late_fetch").map(|seen| seen.process).collect();
     assert!(members.len() > 1, "a follower has begun a reply");
-    for late in marks("test.late_fetch") {
+    for late in facts("test.late_fetch") {
         // A follower forwards the request for an unknown reply, so the leader reports it a moment later.
         let soon = late.at..late.at + Duration::from_millis(50);
-        assert!(marks("member.reply_forgotten").any(|seen| soon.contains(&seen.at)), "{late:?}");
+        assert!(facts("member.reply_forgotten").any(|seen| soon.contains(&seen.at)), "{late:?}");
     }
 }
 
@@ -178,7 +178,7 @@ impl<const IS_RESTORED: bool> Service for ChangedDisk<IS_RESTORED> {
 }
 
 /// Restarts an idle cluster on changed disks, and returns the kinds of the facts after that.
-fn marks_after_restart<const IS_RESTORED: bool>(members: usize) -> Vec<String> {
+fn facts_after_restart<const IS_RESTORED: bool>(members: usize) -> Vec<String> {
     let mut rig = Rig { counts: vec![("rcs", members)], choices: Vec::new(), judges: Vec::new(), ..rig(members) };
     rig.roles[0].build = |site| {
         if site.process != "log" {
@@ -191,20 +191,20 @@ fn marks_after_restart<const IS_RESTORED: bool>(members: usize) -> Vec<String> {
     for node in rig.struck {
         run.world.power_loss(node, Duration::from_millis(10), 0);
     }
-    run.marks.clear();
+    run.facts.clear();
     assert!(run.run(10, false).is_ok());
-    run.marks.iter().map(|seen| seen.mark.kind.to_string()).collect()
+    run.facts.iter().map(|seen| seen.mark.kind.to_string()).collect()
 }
 
 #[test]
 fn every_member_jumps_after_a_restore() {
-    assert_eq!(marks_after_restart::<true>(3).iter().filter(|kind| *kind == "rcs.restored").count(), 3);
+    assert_eq!(facts_after_restart::<true>(3).iter().filter(|kind| *kind == "rcs.restored").count(), 3);
 }
 
 #[test]
 fn an_only_member_with_an_unreadable_log_halts_and_founds_no_empty_store() {
-    let marks = marks_after_restart::<false>(1);
-    let count = |wanted: &str| marks.iter().filter(|kind| *kind == wanted).count();
+    let facts = facts_after_restart::<false>(1);
+    let count = |wanted: &str| facts.iter().filter(|kind| *kind == wanted).count();
     assert_eq!((count("wal.disk_forgotten"), count("member.founded")), (1, 0));
     assert!(count("system.boot") > 2, "the member halts after each start");
 }
@@ -229,7 +229,7 @@ fn examined() -> Rig {
 fn a_quiet_cluster_passes_the_examination() {
     let mut run = examined().quiet(1);
     assert!(run.run(60, true).unwrap(), "{}", run.explain());
-    let steps = run.marks.iter().filter(|seen| seen.mark.kind == "conformance.step").count();
+    let steps = run.facts.iter().filter(|seen| seen.mark.kind == "conformance.step").count();
     assert!(steps > 80, "{steps} steps");
 }
 

@@ -41,7 +41,7 @@ fn a_quiet_cluster_leaves_nothing_behind() {
 #[test]
 fn faulty_runs_break_nothing_converge_when_healed_and_reach_every_rare_path() {
     // Only a build with planted defects mangles objects.
-    let rare = Vec::from_iter(RARE.into_iter().filter(|mark| cfg!(feature = "planted") || *mark != "objects.mangled"));
+    let rare = Vec::from_iter(RARE.into_iter().filter(|fact| cfg!(feature = "planted") || *fact != "objects.mangled"));
     // A healthy disk never damages an object.
     rig().storms(100, &rare, &["objects.damaged"]);
 }

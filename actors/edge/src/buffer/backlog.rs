@@ -21,7 +21,7 @@ use crate::places::Places;
 use crate::receipts::{self, Audit, BACKLOG};
 use crate::storage::{DIRECTORY, Store, create_sealed, split};
 use component::Ctx;
-use contract::mark::Meaning;
+use contract::fact::Meaning;
 use contract::{Disk, DiskError, Halt, limit, mark};
 use log::{Contents, Failure, Name, Names, Segment};
 use std::collections::{BTreeSet, VecDeque};

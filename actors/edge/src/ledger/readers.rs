@@ -8,8 +8,8 @@ use crate::planted::Defect;
 use crate::trim::{Trim, Trimmed};
 use component::config::Place;
 use component::{Call, Ctx};
+use contract::fact::Meaning;
 use contract::knobs::Knob;
-use contract::mark::Meaning;
 use contract::plan::PlanError;
 use contract::{DiskError, ProcessId, mark};
 

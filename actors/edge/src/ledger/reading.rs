@@ -9,7 +9,7 @@ use crate::cursor::Cursor;
 use crate::message::{ENVELOPE_BYTES, Located, Place, ROW_BYTES, Record, Rows, Scan};
 use crate::storage::weight;
 use component::Ctx;
-use contract::mark::Meaning;
+use contract::fact::Meaning;
 use contract::{DiskError, mark};
 use log::Failure;
 

@@ -11,7 +11,7 @@ use crate::message::Record;
 use crate::planted::Defect;
 use crate::storage::sync_seals;
 use component::Ctx;
-use contract::mark::Meaning;
+use contract::fact::Meaning;
 use contract::{DiskError, Halt, Time, mark};
 use log::{Failure, Log, Reserve};
 use std::sync::Arc;

@@ -4,7 +4,7 @@ use super::Ledger;
 use super::sealed::{Repair, Row, Sealed};
 use crate::storage::{DIRECTORY, weight};
 use component::Ctx;
-use contract::mark::Meaning;
+use contract::fact::Meaning;
 use contract::{DiskError, Duration, Halt, limit, mark};
 use log::{Failure, Reserve};
 

@@ -163,8 +163,8 @@ fn a_missing_file_is_counted_wherever_it_was_even_after_an_upgrade() {
         assert_eq!(backlog.len(), 24);
         rig.world.disk.unlink(&backlog[at]).unwrap();
         rig.boot().unwrap();
-        let missing = rig.world.marks.iter().filter(|mark| mark.kind == "edge.file_missing");
-        assert_eq!(Vec::from_iter(missing.map(|mark| mark.number("lost"))), [Some(2)]);
+        let missing = rig.world.facts.iter().filter(|fact| fact.kind == "edge.file_missing");
+        assert_eq!(Vec::from_iter(missing.map(|fact| fact.number("lost"))), [Some(2)]);
         assert_eq!(deliver(&mut rig).len(), 47);
     }
 }

@@ -56,7 +56,7 @@ impl Rig {
     }
     pub fn try_open(&mut self, worker: u32) -> Option<Page> {
         // Each request needs a new id: the number of effects so far provides one.
-        let id = self.world.disk.calls.len() as u64 * 1_000 + self.world.marks.len() as u64;
+        let id = self.world.disk.calls.len() as u64 * 1_000 + self.world.facts.len() as u64;
         self.ask(worker, id, Drain::Open)?
     }
     pub fn open(&mut self, worker: u32) -> Page {
@@ -78,7 +78,7 @@ impl Rig {
     pub fn commit(&mut self, worker: u32, pass: PassId, delivered: &[u64], failed: &[u64]) -> Option<Ended> {
         // The primary has the records before the worker commits.
         let stored = contract::mark!("custody.stored", place = "primary-0/ledger", ids = delivered.to_vec());
-        self.world.marks.push(stored);
+        self.world.facts.push(stored);
         self.ask(worker, 0, Commit { pass, delivered: delivered.to_vec(), failed: failed.to_vec() })
     }
     pub fn staging(&self) -> Vec<u64> {
@@ -510,7 +510,7 @@ fn a_crash_at_every_effect_and_at_every_effect_of_the_recovery_loses_nothing() {
     let mut whole = rig();
     life(&mut whole, &mut BTreeSet::new());
     whole.assert_unbroken();
-    let effects = (whole.world.disk.calls.len() + whole.world.marks.len()) as u32 + 20;
+    let effects = (whole.world.disk.calls.len() + whole.world.facts.len()) as u32 + 20;
     let mut points = 0;
     for cut in 0..effects {
         for power in [false, true] {

@@ -43,7 +43,7 @@ fn a_quiet_run_obeys_the_sequential_model_and_leaves_nothing_behind() {
         assert!(run.run(60, true).unwrap(), "seed {seed}: {}", run.explain());
         run.panel.finish().unwrap();
         let mut custody = Custody::default();
-        for seen in &run.marks {
+        for seen in &run.facts {
             custody.observe(&seen.mark).unwrap_or_else(|why| panic!("seed {seed}, event {}: {why}", seen.event));
         }
         custody.at_rest().unwrap();

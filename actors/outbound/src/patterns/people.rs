@@ -43,10 +43,10 @@ pub fn find(text: &[u8]) -> Vec<Range<usize>> {
 /// Letters, digits, joiners and combining marks. The standard library counts only some marks as alphabetic.
 fn is_letter(it: char) -> bool {
     let is_punctuation = matches!(it, '\u{964}' | '\u{965}' | '\u{104a}' | '\u{104b}');
-    let is_mark = matches!(it, '\u{300}'..='\u{36f}' | '\u{900}'..='\u{109f}')
+    let is_fact = matches!(it, '\u{300}'..='\u{36f}' | '\u{900}'..='\u{109f}')
         || matches!(it, '\u{17b4}'..='\u{17d3}' | '\u{1dc0}'..='\u{1dff}');
     it.is_alphanumeric()
-        || (is_mark && !is_punctuation)
+        || (is_fact && !is_punctuation)
         || matches!(it, '\u{200c}' | '\u{200d}' | '\u{3099}' | '\u{309a}')
 }
 

@@ -172,8 +172,8 @@ fn wide(text: &str) -> [Vec<u8>; 4] {
 #[test]
 fn wide_text_is_redacted_in_its_own_encoding() {
     let attached = |file: &[u8]| format!(r#"["data:text/plain;base64,{}"]"#, BASE64.encode(file));
-    for (mark, rules) in [("\u{feff}", ""), ("", CONTRACTED)] {
-        let files = |word: &str| wide(&format!("{mark}{}{word}\r\nend", "Grüße 😀 and so on\r\n".repeat(50)));
+    for (fact, rules) in [("\u{feff}", ""), ("", CONTRACTED)] {
+        let files = |word: &str| wide(&format!("{fact}{}{word}\r\nend", "Grüße 😀 and so on\r\n".repeat(50)));
         for (file, expected) in files(&key()).iter().zip(&files("[removed]")) {
             assert!(under(rules, form("", file)).prepared.payload == form("", expected));
             assert!(left(&attached(file)) == attached(expected));

@@ -20,7 +20,7 @@ use crate::message::{BookieReply, BookieRequest, LSN_MAX, LedgerId, Record};
 use crate::planted::{Defect, Planted};
 use component::{Call, Ctx, Reply, Request, Service};
 use consensus::rcs::message as rcs;
-use contract::mark::Meaning;
+use contract::fact::Meaning;
 use contract::{DiskError, Duration, Halt, Time, mark};
 use log::{Failure, Reserve};
 use refill::{Members, Refill};

@@ -38,7 +38,7 @@ fn a_quiet_log_takes_every_record_once() {
         let mut run = rig().quiet(seed);
         assert!(run.run(120, true).unwrap(), "seed {seed}: {}", run.explain());
         run.panel.finish().unwrap();
-        let acked = run.marks.iter().filter(|seen| seen.mark.kind == "rls.acked").count();
+        let acked = run.facts.iter().filter(|seen| seen.mark.kind == "rls.acked").count();
         assert_eq!(acked as u64, REQUESTS);
     }
 }

@@ -70,8 +70,8 @@ fn large_appends_and_reads_are_split_and_an_unsendable_record_is_refused() {
         counts.extend([("rls", 1), ("writer", 1)]);
         let mut run = Rig { roles, counts, choices: Vec::new(), ..crate::cluster::rig() }.quiet(0);
         assert!(run.run(30, true).unwrap(), "{}", run.explain());
-        let refused = run.marks.iter().filter(|seen| seen.mark.kind == "too_long");
+        let refused = run.facts.iter().filter(|seen| seen.mark.kind == "too_long");
         assert_eq!(Vec::from_iter(refused.map(|seen| seen.mark.number("bytes"))), [Some(BODY_MAX as u64)]);
-        assert!(run.marks.iter().any(|seen| seen.mark.kind == "workload.done"));
+        assert!(run.facts.iter().any(|seen| seen.mark.kind == "workload.done"));
     }
 }

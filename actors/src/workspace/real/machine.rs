@@ -6,7 +6,7 @@ use super::links::{self, Directory};
 use contract::disk::{Stat, Storage};
 use contract::host::{Host, Identity, Liveness};
 use contract::timer::Alarm;
-use contract::{Disk, DiskError, Duration, File, Mark, Open, Payload, Pid, ProcessId, Time, Wall};
+use contract::{Disk, DiskError, Duration, Fact, File, Open, Payload, Pid, ProcessId, Time, Wall};
 use host::Local;
 use host::local::Silent;
 use host::storage::Resolver;
@@ -326,7 +326,7 @@ impl Host for Machine {
     }
     fn send(&mut self, _: ProcessId, _: Box<dyn Payload>) {}
     fn arm(&mut self, _: Alarm, _: Duration) {}
-    fn mark(&mut self, _: Mark) {}
+    fn mark(&mut self, _: Fact) {}
 }
 
 fn disk_error(errno: Errno) -> DiskError {

@@ -180,7 +180,7 @@ impl Seat {
         };
         let growing = &found.head.growing;
         if is_made {
-            ctx.emit(step_mark(subgraph, &found.head, id, &step));
+            ctx.emit(step_fact(subgraph, &found.head, id, &step));
         }
         if !self.is_up() {
             return;
@@ -206,7 +206,7 @@ impl Seat {
     /// Applies an entry other than a change. Also marks the saga steps that arrive with a migrating subgraph, because the
     /// source's host may crash before it marks them, or mark them late.
     pub(super) fn apply_other(&mut self, lsn: u64, entry: Entry, ctx: &mut Ctx<'_, Host>) {
-        let mut tell = |subgraph, head: &Head, id, step: &Step| ctx.emit(step_mark(subgraph, head, id, step));
+        let mut tell = |subgraph, head: &Head, id, step: &Step| ctx.emit(step_fact(subgraph, head, id, step));
         self.state.fold(lsn, entry, self.config.planted, &mut tell);
     }
 
@@ -225,7 +225,7 @@ impl Seat {
 }
 
 /// The mark of a step, with the subgraph's reservations after it.
-fn step_mark(subgraph: u32, head: &Head, growth: u64, step: &Step) -> Fact {
+fn step_fact(subgraph: u32, head: &Head, growth: u64, step: &Step) -> Fact {
     let epoch = match step {
         Step::Begin(growth) => growth.epoch,
         Step::Reserve { epoch, .. } => *epoch,

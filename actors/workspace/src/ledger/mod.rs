@@ -43,8 +43,8 @@ pub use settle::{Tail, catch_up, forget, is_unsettled};
 
 use crate::{Error, Turn};
 use component::shared::Over;
+use contract::fact::Meaning;
 use contract::mark;
-use contract::mark::Meaning;
 
 /// The domain of the lock that protects changes to the ledger.
 pub const DOMAIN: &str = "events";

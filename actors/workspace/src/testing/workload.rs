@@ -14,7 +14,7 @@ use crate::paths::Paths;
 use component::{Ctx, Service, To};
 use contract::calls::Retry;
 use contract::history::{Done, Op, Outcome};
-use contract::{Duration, Halt, Mark, Time, Value, mark};
+use contract::{Duration, Fact, Halt, Time, Value, mark};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use xxhash_rust::xxh3::xxh3_64;
@@ -239,18 +239,18 @@ impl Editor {
     }
 
     /// An editor must never see an older version of a file than it has read or written.
-    fn in_session(&self, mark: Mark, name: &str, version: u64, since: Time) -> Mark {
+    fn in_session(&self, fact: Fact, name: &str, version: u64, since: Time) -> Fact {
         let session = format!("editor-{}", self.config.index);
-        mark.with("session", session).with("key", name).with("version", version).with("since", since.0)
+        fact.with("session", session).with("key", name).with("version", version).with("since", since.0)
     }
 
-    fn told(&self, name: &str, version: u64, text: &str, since: Time) -> Mark {
+    fn told(&self, name: &str, version: u64, text: &str, since: Time) -> Fact {
         let digest = digest(&text.into());
         mark!("file.told", file = self.config.paths.state(name), version = version, digest = digest, since = since.0)
     }
 
     /// The reply may begin before the event that was asked for, but not after it.
-    fn shown(&self, asked: u64, events: &[Event], more: bool) -> Mark {
+    fn shown(&self, asked: u64, events: &[Event], more: bool) -> Fact {
         let from = events.first().map_or(asked, |event| event.id.min(asked));
         let digests: Vec<u32> = events.iter().map(|event| sum(&event.key, &event.payload)).collect();
         mark!("ledger.shown", ledger = self.config.paths.ledger.as_str(), from = from, digests = digests, more = more)

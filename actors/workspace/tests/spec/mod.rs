@@ -4,7 +4,7 @@
 //! invariants under crashes and lost marks; this model is the specification in one page.
 
 use anyhow::{Result, bail, ensure};
-use contract::Mark;
+use contract::Fact;
 use std::collections::BTreeMap;
 
 /// The state that the marks so far describe.
@@ -23,10 +23,10 @@ impl Model {
     ///
     /// # Errors
     /// The id of the invariant that the mark breaks, and how.
-    pub fn observe(&mut self, mark: &Mark) -> Result<()> {
-        let text = |name: &str| mark.text(name).unwrap_or_default().to_owned();
-        let number = |name: &str| mark.number(name).unwrap_or_default();
-        match &*mark.kind {
+    pub fn observe(&mut self, fact: &Fact) -> Result<()> {
+        let text = |name: &str| fact.text(name).unwrap_or_default().to_owned();
+        let number = |name: &str| fact.number(name).unwrap_or_default();
+        match &*fact.kind {
             "lock.taken" => self.taken(text("lock"), text("token")),
             "lock.left" => self.left(&text("lock"), &text("token")),
             "lock.broken" => bail!("L2: {} was broken, and nobody has died", text("lock")),

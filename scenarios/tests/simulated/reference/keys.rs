@@ -63,7 +63,7 @@ fn value(form: Form) -> String {
         Form::Text => "text",
         Form::File => "path",
         Form::Name(_) => "name",
-        Form::Names(_) | Form::Marks => "name or list",
+        Form::Names(_) | Form::Facts => "name or list",
         Form::Identities => "id or list",
         Form::Integer(..) => "integer",
         Form::Numbers(..) => "integer or range",

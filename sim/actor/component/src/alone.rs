@@ -7,7 +7,7 @@ use contract::disk::Storage;
 use contract::host::{Host, Identity, Liveness};
 use contract::plan::Directory;
 use contract::timer::{Alarm, Timers};
-use contract::{Actor, Context, Disk, Duration, Halt, Inbox, Mark, Payload, Pid, ProcessId, Time, Wall};
+use contract::{Actor, Context, Disk, Duration, Fact, Halt, Inbox, Payload, Pid, ProcessId, Time, Wall};
 use std::sync::Arc;
 
 /// The id of the service, and of whoever asks it.
@@ -126,7 +126,7 @@ impl Host for Nowhere<'_, '_> {
     fn storage(&mut self) -> &mut dyn Storage {
         &mut **self.disk
     }
-    fn mark(&mut self, _: Mark) {}
+    fn mark(&mut self, _: Fact) {}
     fn choose(&mut self, _: &'static str) -> bool {
         false
     }

@@ -1,19 +1,19 @@
 //! Facts: typed events that a process emits for oracles, the debugger and the report.
 //!
-//! A fact travels as a [`Mark`] and is read back as the same type, so code that reads a renamed field no longer
+//! A fact travels as a [`Fact`] and is read back as the same type, so code that reads a renamed field no longer
 //! compiles. An oracle may also declare facts of others that it reads, such as those of hosts.
 
 use crate::oracle::Violation;
 use contract::history::Outcome;
-use contract::{Mark, Observed, Time, Value};
+use contract::{Fact, Observed, Time, Value};
 use std::fmt;
 
 /// The facts of one kind of process. Declare them with [`facts!`](crate::facts!).
 pub trait Facts: Sized {
     /// Converts the fact into its untyped form.
-    fn into_mark(self) -> Mark;
+    fn into_fact(self) -> Fact;
     /// Reads the fact from its untyped form; `None` if that is of another kind.
-    fn read(mark: &Mark) -> Option<Result<Self, Unreadable>>;
+    fn read(fact: &Fact) -> Option<Result<Self, Unreadable>>;
     /// `false` promises that [`Facts::read`] gives `None` for every fact of this kind, so oracles need not see them.
     #[doc(hidden)]
     fn may_have_kind(kind: &str) -> bool {
@@ -25,7 +25,7 @@ pub trait Facts: Sized {
 /// Reads a fact for an oracle; `None` if the fact is of another kind. A fact with a missing field, or one of another
 /// type, is reported as a violation by `oracle`, never skipped.
 pub fn read<F: Facts>(oracle: &'static str, seen: &Observed) -> Result<Option<F>, Violation> {
-    F::read(&seen.mark).transpose().map_err(|error| Violation::invalid_mark(oracle, seen, &error.to_string()))
+    F::read(&seen.mark).transpose().map_err(|error| Violation::invalid_fact(oracle, seen, &error.to_string()))
 }
 
 /// A fact of a known kind that lacks a field, or has one of another type.
@@ -122,7 +122,7 @@ impl<T: Field> Field for Option<T> {
     }
 }
 
-/// Declares facts, each with its kind, and optionally its [`Meaning`](contract::mark::Meaning):
+/// Declares facts, each with its kind, and optionally its [`Meaning`](contract::fact::Meaning):
 ///
 /// ```
 /// component::facts! {
@@ -134,8 +134,8 @@ impl<T: Field> Field for Option<T> {
 ///         Empty = "bank.empty" as Notice,
 ///     }
 /// }
-/// # use {component::Facts, contract::mark::Meaning};
-/// # let mark = Fact::Empty.into_mark();
+/// # use {component::Facts, contract::fact::Meaning};
+/// # let mark = Fact::Empty.into_fact();
 /// # assert_eq!(mark.meaning(), Some(Meaning::Notice));
 /// # assert_eq!(Fact::read(&mark), Some(Ok(Fact::Empty)));
 /// ```
@@ -155,20 +155,20 @@ macro_rules! facts {
         }
 
         impl $crate::Facts for $name {
-            fn into_mark(self) -> $crate::contract::Mark {
+            fn into_fact(self) -> $crate::contract::Fact {
                 match self {
                     $($name::$variant { $($($field),*)? } => {
                         let stated = [$($((stringify!($field), $crate::facts::Field::into_value($field))),*)?];
-                        $crate::facts::mark($kind, stated)$(.with_meaning($crate::contract::mark::Meaning::$meaning))?
+                        $crate::facts::mark($kind, stated)$(.with_meaning($crate::contract::fact::Meaning::$meaning))?
                     }),+
                 }
             }
 
-            fn read(mark: &$crate::contract::Mark) -> Option<::core::result::Result<Self, $crate::Unreadable>> {
-                match &*mark.kind {
+            fn read(fact: &$crate::contract::Fact) -> Option<::core::result::Result<Self, $crate::Unreadable>> {
+                match &*fact.kind {
                     $($kind => {
                         let fields = || Ok($name::$variant {
-                            $($($field: $crate::facts::Field::from_value(mark.get(stringify!($field)))
+                            $($($field: $crate::facts::Field::from_value(fact.get(stringify!($field)))
                                 .ok_or($crate::Unreadable { field: stringify!($field) })?),*)?
                         });
                         Some(fields())
@@ -186,8 +186,8 @@ macro_rules! facts {
 
 /// Builds the untyped form of a fact, without the fields that are left out.
 #[doc(hidden)]
-pub fn mark<const N: usize>(kind: &'static str, stated: [(&'static str, Option<Value>); N]) -> Mark {
+pub fn mark<const N: usize>(kind: &'static str, stated: [(&'static str, Option<Value>); N]) -> Fact {
     let mut facts = Vec::with_capacity(N);
     facts.extend(stated.into_iter().filter_map(|(name, value)| Some((name.into(), value?))));
-    Mark { kind: kind.into(), facts }
+    Fact { kind: kind.into(), fields: facts }
 }

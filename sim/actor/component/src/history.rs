@@ -46,7 +46,7 @@ impl<N> Operations<N> {
         let operation = Operation { client: seen.process, since: seen.at, event: seen.event, note };
         match self.0.insert(id, operation) {
             None => Ok(()),
-            Some(_) => Err(Violation::invalid_mark(oracle, seen, "an operation with this id is still open")),
+            Some(_) => Err(Violation::invalid_fact(oracle, seen, "an operation with this id is still open")),
         }
     }
 
@@ -55,8 +55,8 @@ impl<N> Operations<N> {
     pub fn complete(&mut self, oracle: &'static str, id: u64, seen: &Observed) -> Result<Operation<N>, Violation> {
         match self.0.remove(&id) {
             Some(operation) if operation.client == seen.process => Ok(operation),
-            Some(_) => Err(Violation::invalid_mark(oracle, seen, "another client invoked this operation")),
-            None => Err(Violation::invalid_mark(oracle, seen, "no operation with this id is open")),
+            Some(_) => Err(Violation::invalid_fact(oracle, seen, "another client invoked this operation")),
+            None => Err(Violation::invalid_fact(oracle, seen, "no operation with this id is open")),
         }
     }
 

@@ -1,6 +1,6 @@
 //! Guesses what a fact means from its kind, for a node's log and for the oracle `alarms`.
 
-use contract::mark::Meaning;
+use contract::fact::Meaning;
 
 /// The meaning of a fact that declares none. The manual lists these words.
 pub fn meaning_by_name(kind: &str) -> Meaning {

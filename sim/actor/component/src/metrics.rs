@@ -18,7 +18,7 @@
 //! assert!(meter.readings().any(|(metric, reading)| metric.name == "bank_balance" && reading == Reading::Gauge(70)));
 //! ```
 
-use contract::{Mark, Value};
+use contract::{Fact, Value};
 
 /// The metrics of one role.
 #[derive(Clone, Copy)]
@@ -44,7 +44,7 @@ pub struct Metric {
 type Fields = &'static [(&'static str, &'static str)];
 
 /// A value that is computed from all facts; `None` if a fact does not change it.
-pub type Level = Box<dyn FnMut(&Mark) -> Option<u64> + Send>;
+pub type Level = Box<dyn FnMut(&Fact) -> Option<u64> + Send>;
 
 #[derive(Clone, Copy)]
 enum Source {
@@ -144,25 +144,25 @@ impl Meter {
     }
 
     /// Takes in the next fact. Returns whether it turned a switch, which is worth a line in the log.
-    pub fn see(&mut self, mark: &Mark) -> bool {
+    pub fn see(&mut self, fact: &Fact) -> bool {
         let mut turned = false;
         for (metric, reading, level) in &mut self.all {
             match (metric.source, reading) {
-                (Source::Count(kinds), Reading::Counter(count)) => *count += u64::from(has(kinds, mark)),
-                (Source::Last(fields), Reading::Gauge(value)) => *value = field(fields, mark).unwrap_or(*value),
-                (Source::Switch(on, off), Reading::Gauge(value)) if has(on, mark) || has(off, mark) => {
-                    let now = u64::from(has(on, mark));
+                (Source::Count(kinds), Reading::Counter(count)) => *count += u64::from(has(kinds, fact)),
+                (Source::Last(fields), Reading::Gauge(value)) => *value = field(fields, fact).unwrap_or(*value),
+                (Source::Switch(on, off), Reading::Gauge(value)) if has(on, fact) || has(off, fact) => {
+                    let now = u64::from(has(on, fact));
                     turned |= std::mem::replace(value, now) != now;
                 }
                 (Source::Spread(fields, _), Reading::Histogram { buckets, sum }) => {
-                    let Some(value) = field(fields, mark) else { continue };
+                    let Some(value) = field(fields, fact) else { continue };
                     *sum = sum.saturating_add(value);
                     if let Some((_, count)) = buckets.iter_mut().find(|(bound, _)| value <= *bound) {
                         *count += 1;
                     }
                 }
                 (Source::Level(_), Reading::Gauge(value)) => {
-                    *value = level.as_mut().and_then(|level| level(mark)).unwrap_or(*value);
+                    *value = level.as_mut().and_then(|level| level(fact)).unwrap_or(*value);
                 }
                 _ => {}
             }
@@ -193,14 +193,14 @@ impl Meter {
     }
 }
 
-fn has(kinds: &[&str], mark: &Mark) -> bool {
-    kinds.contains(&&*mark.kind)
+fn has(kinds: &[&str], fact: &Fact) -> bool {
+    kinds.contains(&&*fact.kind)
 }
 
 /// The field's number, or the length of its list.
-fn field(fields: Fields, mark: &Mark) -> Option<u64> {
-    let (_, name) = fields.iter().find(|(kind, _)| *kind == mark.kind)?;
-    match mark.get(name)? {
+fn field(fields: Fields, fact: &Fact) -> Option<u64> {
+    let (_, name) = fields.iter().find(|(kind, _)| *kind == fact.kind)?;
+    match fact.get(name)? {
         Value::Number(number) => Some(*number),
         Value::List(values) => Some(values.len() as u64),
         Value::Flag(flag) => Some(u64::from(*flag)),
@@ -239,7 +239,7 @@ mod tests {
         let mut meter = Meter::new(&ROLE);
         let turned =
             [mark!("a", ids = vec![7_u64, 8]), mark!("a", ids = vec![1_u64; 9], n = 3_u64), mark!("c", n = 4_u64)]
-                .map(|mark| meter.see(&mark));
+                .map(|fact| meter.see(&fact));
         assert_eq!(turned, [true, false, false]);
         assert!(meter.is_ready());
         let buckets = vec![(1, 0), (2, 1), (u64::MAX, 1)];

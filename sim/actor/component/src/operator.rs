@@ -4,7 +4,7 @@ use crate::metrics::{self, Meter};
 use contract::cell::{Blueprint, Cell};
 use contract::disk::{Disk, Open};
 use contract::host::Host;
-use contract::{DiskError, Halt, Mark, Protocol, Wall};
+use contract::{DiskError, Fact, Halt, Protocol, Wall};
 use std::sync::Arc;
 
 /// The file that a restore leaves on the disk of every node. It stays until the next restore.
@@ -70,10 +70,10 @@ impl Blueprint for Monitored {
         self.kinds.iter().any(|kinds| kinds.is_empty() || kinds.contains(&kind))
     }
 
-    fn is_ready(&self, marks: &mut dyn Iterator<Item = &Mark>) -> bool {
+    fn is_ready(&self, facts: &mut dyn Iterator<Item = &Fact>) -> bool {
         let mut meter = Meter::new(&self.role);
-        for mark in marks {
-            meter.see(mark);
+        for fact in facts {
+            meter.see(fact);
         }
         meter.is_ready()
     }

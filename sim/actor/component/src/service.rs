@@ -155,7 +155,7 @@ impl<S: Service> Ctx<'_, S> {
     /// Emits a fact for oracles, the debugger and the report.
     #[doc(alias = "mark")]
     pub fn emit<F: Facts>(&mut self, fact: F) {
-        self.context.mark(fact.into_mark());
+        self.context.mark(fact.into_fact());
     }
 }
 

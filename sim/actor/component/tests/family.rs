@@ -107,10 +107,10 @@ fn world(rules: Supervision, script: &'static str, seed: u64) -> World {
 /// A seed for each size of the first process's batches; `None` is an event for each job.
 fn seeds() -> BTreeMap<Option<u64>, u64> {
     let batch = |seed| {
-        let (mut world, mut marks) = (world(ONE, "", seed), Vec::new());
+        let (mut world, mut facts) = (world(ONE, "", seed), Vec::new());
         world.run_until(Time(900_000_000));
-        world.take_marks(&mut marks);
-        let batched = marks.iter().find(|seen| seen.process == ProcessId(0) && seen.mark.kind == "actor.batched");
+        world.take_facts(&mut facts);
+        let batched = facts.iter().find(|seen| seen.process == ProcessId(0) && seen.mark.kind == "actor.batched");
         batched.and_then(|seen| seen.mark.number("jobs"))
     };
     (0..64).map(|seed| (batch(seed), seed)).collect()
@@ -130,18 +130,18 @@ fn run(rules: Supervision, script: &'static str) -> String {
 fn run_seed(rules: Supervision, script: &'static str, seed: u64) -> String {
     let mut world = world(rules, script, seed);
     world.run_until(Time(1_900_000_000));
-    world.take_marks(&mut Vec::new());
-    let [marks, copied] = [world.clone(), world].map(|mut world| {
-        let mut marks = Vec::new();
+    world.take_facts(&mut Vec::new());
+    let [facts, copied] = [world.clone(), world].map(|mut world| {
+        let mut facts = Vec::new();
         world.run_until(Time(20_000_000_000));
-        world.take_marks(&mut marks);
-        marks
+        world.take_facts(&mut facts);
+        facts
     });
-    assert_eq!(marks, copied);
-    let said = marks.iter().map(|seen| &seen.mark).take_while(|mark| mark.kind != "system.boot").filter_map(|mark| {
-        let kind = mark.kind.strip_prefix("actor.").filter(|kind| ["started", "mailbox_full"].contains(kind));
-        let what = mark.text("why").or(mark.text("decision")).or(kind)?;
-        Some(format!("{} {what}", mark.text("path").or(mark.text("actor")).unwrap_or("/")))
+    assert_eq!(facts, copied);
+    let said = facts.iter().map(|seen| &seen.mark).take_while(|fact| fact.kind != "system.boot").filter_map(|fact| {
+        let kind = fact.kind.strip_prefix("actor.").filter(|kind| ["started", "mailbox_full"].contains(kind));
+        let what = fact.text("why").or(fact.text("decision")).or(kind)?;
+        Some(format!("{} {what}", fact.text("path").or(fact.text("actor")).unwrap_or("/")))
     });
     said.collect::<Vec<_>>().join(", ")
 }

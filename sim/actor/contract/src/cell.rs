@@ -163,7 +163,7 @@ pub trait Blueprint: Send + Sync {
         false
     }
     /// Whether the node is ready, given such facts of its running processes, oldest first.
-    fn is_ready(&self, _marks: &mut dyn Iterator<Item = &crate::Mark>) -> bool {
+    fn is_ready(&self, _facts: &mut dyn Iterator<Item = &crate::Fact>) -> bool {
         true
     }
     /// The files that a hosted program finds on a new disk; `None` for an actor.

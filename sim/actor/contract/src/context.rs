@@ -3,10 +3,10 @@
 use crate::actor::Actor;
 use crate::address::{Addr, Pid, ProcessId};
 use crate::disk::Disk;
+use crate::fact::Fact;
 use crate::history;
 use crate::host::{Host, Identity, Liveness};
 use crate::limit::Limit;
-use crate::mark::Mark;
 use crate::message::Message;
 use crate::time::{Duration, Time, Wall, nanos};
 use crate::timer::Timers;
@@ -170,18 +170,18 @@ impl<'c, A: Actor> Context<'c, A> {
     }
 
     /// Reports a fact to oracles and coverage; see [`mark!`](crate::mark!).
-    pub fn mark(&mut self, mark: Mark) {
-        self.host.mark(mark);
+    pub fn mark(&mut self, fact: Fact) {
+        self.host.mark(fact);
     }
 
     /// Records that a client operation begins; see [`history`].
     pub fn invoke(&mut self, op: history::Op) {
-        self.host.mark(op.into_mark());
+        self.host.mark(op.into_fact());
     }
 
     /// Records how a client operation ended; see [`history`].
     pub fn complete(&mut self, done: history::Done) {
-        self.host.mark(done.into_mark());
+        self.host.mark(done.into_fact());
     }
 
     /// Whether to take a rare but legal path at `site` (FoundationDB's BUGGIFY): a smaller batch,

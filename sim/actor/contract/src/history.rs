@@ -3,7 +3,7 @@
 //! An operation without a completion, or with [`Outcome::Unknown`], is indeterminate: it may have
 //! taken effect, may do so later, or never will. A timeout is such an outcome, never a failure.
 
-use crate::mark::{Mark, Value};
+use crate::fact::{Fact, Value};
 
 /// The kind of an invocation's fact.
 pub const INVOKE: &str = "history.invoke";
@@ -56,14 +56,14 @@ impl Outcome {
 
 impl Op {
     /// The fact that records it.
-    pub fn into_mark(self) -> Mark {
-        Mark::new(INVOKE).with("id", self.id).with("action", self.action).with("input", self.input)
+    pub fn into_fact(self) -> Fact {
+        Fact::new(INVOKE).with("id", self.id).with("action", self.action).with("input", self.input)
     }
 }
 
 impl Done {
     /// The fact that records it.
-    pub fn into_mark(self) -> Mark {
-        Mark::new(COMPLETE).with("id", self.id).with("outcome", self.outcome.word()).with("output", self.output)
+    pub fn into_fact(self) -> Fact {
+        Fact::new(COMPLETE).with("id", self.id).with("outcome", self.outcome.word()).with("output", self.output)
     }
 }

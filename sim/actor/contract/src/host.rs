@@ -2,8 +2,8 @@
 
 use crate::address::{Pid, ProcessId};
 use crate::disk::Storage;
+use crate::fact::Fact;
 use crate::machine::Machine;
-use crate::mark::Mark;
 use crate::message::{ForChild, Payload};
 use crate::report::event::ProcessEvent;
 use crate::step::{self, Steps};
@@ -58,7 +58,7 @@ pub trait Host {
     /// The disk, as this process sees it.
     fn storage(&mut self) -> &mut dyn Storage;
     /// Reports a fact to oracles and coverage.
-    fn mark(&mut self, mark: Mark);
+    fn mark(&mut self, fact: Fact);
     /// Whether to take a rare but legal path at `site`; always `false` in production.
     fn choose(&mut self, site: &'static str) -> bool;
     /// The size of the largest encoded message between two nodes.

@@ -11,7 +11,7 @@
 //! | store data durably | [`disk`] |
 //! | test every possible crash of it | [`file_protocol`] |
 //! | retry, time out, deduplicate | [`calls`] |
-//! | report facts to oracles | [`mod@mark`], [`history`] |
+//! | report facts to oracles | [`mod@fact`], [`history`] |
 //! | say what runs where | [`plan`], [`knobs`] |
 //! | let small runs reach a large constant | [`limit!`] |
 //! | encode bytes for the network or the disk | [`codec`] |
@@ -27,6 +27,7 @@ pub mod cell;
 pub mod codec;
 pub mod context;
 pub mod disk;
+pub mod fact;
 pub mod file_protocol;
 pub mod history;
 pub mod host;
@@ -34,7 +35,6 @@ pub mod knobs;
 pub mod layout;
 mod limit;
 pub mod machine;
-pub mod mark;
 pub mod message;
 pub mod plan;
 pub mod program;
@@ -48,9 +48,9 @@ pub use address::{Addr, NodeId, Pid, ProcessId};
 pub use blob::Blob;
 pub use context::Context;
 pub use disk::{Disk, DiskError, File, Open, Space};
+pub use fact::{Fact, Observed, Value};
 pub use file_protocol::FileProtocol;
 pub use host::Host;
 pub use limit::Limit;
-pub use mark::{Mark, Observed, Value};
 pub use message::{Inbox, Message, Payload, Protocol};
 pub use time::{Duration, Time, Wall};

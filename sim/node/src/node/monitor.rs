@@ -10,11 +10,11 @@ use super::series::{self, Series};
 use super::warnings::{Dropped, Drops, Throttle};
 use component::meaning::meaning_by_name;
 use component::metrics::{self, Meter, Metric, Reading};
-use contract::mark::Meaning;
-use contract::{Mark, Observed};
+use contract::fact::Meaning;
+use contract::{Fact, Observed};
 use host::Problem;
 use host::gateway::{Condition, Health};
-use host::{MarkSink, Node, Syncs};
+use host::{FactSink, Node, Syncs};
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::{Instant, SystemTime};
@@ -253,7 +253,7 @@ fn short(metric: &Metric) -> &'static str {
 }
 
 /// Takes the facts of one process.
-pub(crate) struct MarkLogger {
+pub(crate) struct FactLogger {
     pub(crate) monitor: Arc<Monitor>,
     pub(crate) damage: Arc<Damage>,
     pub(crate) process: usize,
@@ -263,56 +263,56 @@ pub(crate) struct MarkLogger {
     pub(crate) oracles: Oracles,
 }
 
-impl MarkSink for MarkLogger {
+impl FactSink for FactLogger {
     fn state(&mut self, observed: &Observed) {
         let process = &*self.names[self.process];
-        let mark = &observed.mark;
+        let fact = &observed.mark;
         self.oracles.report(observed);
-        self.damage.see(mark);
-        let has_switched = self.monitor.lock().meter.see(mark);
-        if matches!(&*mark.kind, "disk.full" | "disk.has_room") {
-            self.monitor.lock().needed_bytes = mark.number("needed");
+        self.damage.see(fact);
+        let has_switched = self.monitor.lock().meter.see(fact);
+        if matches!(&*fact.kind, "disk.full" | "disk.has_room") {
+            self.monitor.lock().needed_bytes = fact.number("needed");
         }
-        match &*mark.kind {
+        match &*fact.kind {
             "system.sent" => {
-                let to = mark.number("to").and_then(|to| self.names.get(to as usize));
+                let to = fact.number("to").and_then(|to| self.names.get(to as usize));
                 let to = to.map_or("the client", |name| name);
-                let message = mark.text("message");
+                let message = fact.text("message");
                 tracing::info!(target: "mark", process, to, "sent {}", message.unwrap_or_default());
             }
-            "system.exit" => tracing::error!(target: "mark", process, "{mark}"),
+            "system.exit" => tracing::error!(target: "mark", process, "{fact}"),
             "system.disk_error" | "system.refused" | "system.unsendable" | "actor.decided" | "actor.refused" => {
-                tracing::warn!(target: "mark", process, "{mark}");
+                tracing::warn!(target: "mark", process, "{fact}");
             }
-            "actor.ended" if mark.text("why").is_some_and(|why| why.starts_with("failed")) => {
-                tracing::warn!(target: "mark", process, "{mark}");
+            "actor.ended" if fact.text("why").is_some_and(|why| why.starts_with("failed")) => {
+                tracing::warn!(target: "mark", process, "{fact}");
             }
-            "system.boot" => tracing::info!(target: "mark", process, "{mark}"),
-            _ => self.log_by_meaning(mark, has_switched),
+            "system.boot" => tracing::info!(target: "mark", process, "{fact}"),
+            _ => self.log_by_meaning(fact, has_switched),
         }
     }
 }
 
-impl MarkLogger {
+impl FactLogger {
     /// `has_switched` says that the fact turned a metric on or off, which is always worth a line.
-    fn log_by_meaning(&mut self, mark: &Mark, has_switched: bool) {
+    fn log_by_meaning(&mut self, fact: &Fact, has_switched: bool) {
         let process = &*self.names[self.process];
-        let declared = mark.meaning();
+        let declared = fact.meaning();
         let classified_by = declared.is_none().then_some("name");
-        match declared.unwrap_or_else(|| meaning_by_name(&mark.kind)) {
+        match declared.unwrap_or_else(|| meaning_by_name(&fact.kind)) {
             Meaning::Damage => {
-                tracing::error!(target: "mark", process, classified_by, "stored data is damaged: {mark}");
+                tracing::error!(target: "mark", process, classified_by, "stored data is damaged: {fact}");
             }
             Meaning::TornWrite => {
-                tracing::warn!(target: "mark", process, classified_by, "dropped an incomplete or damaged last write: {mark}");
+                tracing::warn!(target: "mark", process, classified_by, "dropped an incomplete or damaged last write: {fact}");
             }
-            Meaning::BackPressure if self.throttle.admits(&mark.kind, Instant::now()) => {
-                tracing::warn!(target: "mark", process, classified_by, "requests are turned away: {mark}");
+            Meaning::BackPressure if self.throttle.admits(&fact.kind, Instant::now()) => {
+                tracing::warn!(target: "mark", process, classified_by, "requests are turned away: {fact}");
             }
-            Meaning::Failure => tracing::warn!(target: "mark", process, classified_by, "{mark}"),
-            Meaning::Notice => tracing::info!(target: "mark", process, classified_by, "{mark}"),
-            _ if has_switched => tracing::info!(target: "mark", process, "{mark}"),
-            _ => tracing::debug!(target: "mark", process, "{mark}"),
+            Meaning::Failure => tracing::warn!(target: "mark", process, classified_by, "{fact}"),
+            Meaning::Notice => tracing::info!(target: "mark", process, classified_by, "{fact}"),
+            _ if has_switched => tracing::info!(target: "mark", process, "{fact}"),
+            _ => tracing::debug!(target: "mark", process, "{fact}"),
         }
     }
 }
@@ -321,10 +321,10 @@ impl MarkLogger {
 mod tests {
     use super::*;
 
-    fn log_of(mark: &Mark) -> String {
+    fn log_of(fact: &Fact) -> String {
         let monitor = Arc::new(Monitor::new("hotel-0", &metrics::Role { role: "hotel", metrics: &[] }));
         let damage = Arc::new(Damage::of("unused".as_ref(), crate::node::Store::of("hotel")));
-        let mut logger = MarkLogger {
+        let mut logger = FactLogger {
             monitor,
             damage,
             process: 0,
@@ -334,16 +334,16 @@ mod tests {
         };
         let file = tempfile::NamedTempFile::new().unwrap();
         let subscriber = tracing_subscriber::fmt().with_ansi(false).with_writer(file.reopen().unwrap()).finish();
-        tracing::subscriber::with_default(subscriber, || logger.log_by_meaning(mark, false));
+        tracing::subscriber::with_default(subscriber, || logger.log_by_meaning(fact, false));
         std::fs::read_to_string(file.path()).unwrap()
     }
 
     #[test]
     fn a_declared_meaning_wins_and_a_guess_is_shown() {
-        let guessed = log_of(&Mark::new("hotel.full"));
+        let guessed = log_of(&Fact::new("hotel.full"));
         assert!(guessed.contains("WARN") && guessed.contains(r#"classified_by="name""#), "{guessed}");
-        assert_eq!(log_of(&Mark::new("hotel.full").with_meaning(Meaning::Ordinary)), "");
-        let declared = log_of(&Mark::new("hotel.bad_checksum").with_meaning(Meaning::Damage));
+        assert_eq!(log_of(&Fact::new("hotel.full").with_meaning(Meaning::Ordinary)), "");
+        let declared = log_of(&Fact::new("hotel.bad_checksum").with_meaning(Meaning::Damage));
         assert!(declared.contains("ERROR") && !declared.contains("classified_by"), "{declared}");
     }
 }

@@ -2,7 +2,7 @@
 
 use super::StartError;
 use contract::Observed;
-use host::{JsonLines, MarkSink};
+use host::{FactSink, JsonLines};
 use std::fs::File;
 use std::path::Path;
 

@@ -7,8 +7,8 @@
 
 use super::cluster::{Cluster, Node};
 use super::{Catalog, defaults, folder};
-use contract::{Mark, Observed, Time};
-use host::{LocalProcess, MarkSink};
+use contract::{Fact, Observed, Time};
+use host::{FactSink, LocalProcess};
 use std::fs::File;
 use std::io::{self, Write};
 use std::path::{Path, PathBuf};
@@ -55,8 +55,8 @@ pub(crate) fn begin(cluster: &Cluster, node: &Node, processes: &mut [LocalProces
         let name = &cluster.plan.processes[process.id.0 as usize].name;
         let stem = folder.join(format!("{}-{}", name.rsplit('/').next().unwrap_or(name), process.incarnation));
         let lines = Some(File::create_new(stem.with_extension("marks"))?);
-        let next = std::mem::replace(&mut process.marks, Box::new(host::local::Silent));
-        process.marks = Box::new(MarkFile { next, lines, room, last: Time::ZERO });
+        let next = std::mem::replace(&mut process.facts, Box::new(host::local::Silent));
+        process.facts = Box::new(FactFile { next, lines, room, last: Time::ZERO });
         let blueprint = process.blueprint.clone();
         let label = format!("{name}\n{file}");
         process.blueprint = host::recording::recorded(blueprint, stem.with_extension("recording"), label, room);
@@ -65,20 +65,20 @@ pub(crate) fn begin(cluster: &Cluster, node: &Node, processes: &mut [LocalProces
 }
 
 /// Writes facts to a file on their way. If it cannot, the process goes on without.
-struct MarkFile {
-    next: Box<dyn MarkSink>,
+struct FactFile {
+    next: Box<dyn FactSink>,
     lines: Option<File>,
     room: u64,
     last: Time,
 }
 
-impl MarkSink for MarkFile {
+impl FactSink for FactFile {
     fn state(&mut self, observed: &Observed) {
         self.next.state(observed);
         let Some(lines) = &mut self.lines else { return };
         // The facts of one process stay in order when the clock is set back.
         self.last = now().max(self.last);
-        let line = |mark| format!("{}\n", serde_json::json!(Observed { at: self.last, mark, ..*observed }));
+        let line = |fact| format!("{}\n", serde_json::json!(Observed { at: self.last, mark: fact, ..*observed }));
         let text = line(observed.mark.clone());
         self.room = self.room.saturating_sub(text.len() as u64);
         if self.room == 0 || lines.write_all(text.as_bytes()).is_err() {
@@ -87,7 +87,7 @@ impl MarkSink for MarkFile {
                 "the facts file is full or unwritable: `judge` will stop here"
             );
             // If this fails too, the warning is all that is left.
-            let _ = lines.write_all(line(Mark::new(ENDED)).as_bytes());
+            let _ = lines.write_all(line(Fact::new(ENDED)).as_bytes());
             self.lines = None;
         }
     }

@@ -8,7 +8,7 @@ use super::damage::Damage;
 use super::expiry::{Expiry, Reminder};
 use super::folder::{self, Folder, Status};
 use super::identity::{AWAIT_HELP, Interruption, Keeper, last_run};
-use super::monitor::{MarkLogger, Monitor};
+use super::monitor::{FactLogger, Monitor};
 use super::obstacles::{Obstacles, StatusFile};
 use super::oracles::Oracles;
 use super::warnings::Throttle;
@@ -349,9 +349,9 @@ impl Supervisor<'_> {
             let monitor = Arc::clone(&self.monitor);
             let (names, damage) = (Arc::clone(&names), Arc::clone(&self.damage));
             let (throttle, oracles) = (Throttle::default(), Oracles::connect()?);
-            let marks = Box::new(MarkLogger { monitor, damage, process: id.0 as usize, names, throttle, oracles });
+            let facts = Box::new(FactLogger { monitor, damage, process: id.0 as usize, names, throttle, oracles });
             let data_dir = self.folder.disk();
-            processes.push(LocalProcess { id, incarnation, blueprint, data_dir, seed: None, marks, door: handle });
+            processes.push(LocalProcess { id, incarnation, blueprint, data_dir, seed: None, facts, door: handle });
         }
         self.monitor.follow(processes.iter().filter_map(|it| Some(it.door.as_ref()?.health().clone())).collect());
         // The gateway to an engine has threads of its own, and could not be replayed.

@@ -53,7 +53,7 @@ pub struct ClusterConfig {
     /// Pause before a process that ended by itself is started again.
     pub restart_after: Duration,
     /// Facts kept; more are counted as lost.
-    pub marks_max: usize,
+    pub facts_max: usize,
 }
 
 impl ClusterConfig {
@@ -66,7 +66,7 @@ impl ClusterConfig {
             run_dir,
             small_disks: BTreeMap::new(),
             restart_after: Duration::from_millis(100),
-            marks_max: 10_000_000,
+            facts_max: 10_000_000,
         }
     }
 }
@@ -104,7 +104,7 @@ pub struct Tally {
 #[derive(Clone, Debug)]
 pub struct RunLog {
     /// All facts in the order of their times, by the machine's monotonic clock.
-    pub marks: Vec<Observed>,
+    pub facts: Vec<Observed>,
     /// All ends, in order.
     pub exits: Vec<ExitReport>,
     /// The kinds that were asked for.
@@ -114,7 +114,7 @@ pub struct RunLog {
     /// Lines on standard outputs that were not facts.
     pub foreign_lines: u64,
     /// Facts beyond the limit: if there are any, the run proves nothing.
-    pub marks_lost: u64,
+    pub facts_lost: u64,
 }
 
 /// A running cluster.
@@ -166,7 +166,7 @@ impl Cluster {
         let started = clock::monotonic();
         let slots = config.seats.iter().map(|_| Slot { running: None, incarnation: 0, restart_at: started }).collect();
         let mut cluster = Cluster {
-            log: Arc::new(Log::new(config.marks_max)),
+            log: Arc::new(Log::new(config.facts_max)),
             config,
             spawn: Box::new(spawn),
             slots,
@@ -214,8 +214,8 @@ impl Cluster {
 
     /// The facts that arrived after the first `known` ones, in the order of arrival, for seeing progress.
     /// Oracles need [`RunLog::marks`]: between processes, arrival is not the order of time.
-    pub fn marks_after(&self, known: usize) -> Vec<Observed> {
-        self.log.marks().get(known..).unwrap_or_default().to_vec()
+    pub fn facts_after(&self, known: usize) -> Vec<Observed> {
+        self.log.facts().get(known..).unwrap_or_default().to_vec()
     }
 
     /// Where the error output of a process goes.
@@ -294,8 +294,8 @@ impl Cluster {
                 let names = files_below(&self.data_dir(seat.node)).map_err(|error| failed("list a disk", &error))?;
                 let at = clock::monotonic();
                 let incarnation = self.incarnation(process);
-                let mark = mark!("system.files", node = seat.node.0, names = names);
-                self.log.push(Observed { at, process, incarnation, event: 0, mark });
+                let fact = mark!("system.files", node = seat.node.0, names = names);
+                self.log.push(Observed { at, process, incarnation, event: 0, mark: fact });
             }
         }
         Ok(())
@@ -320,26 +320,26 @@ impl Cluster {
         for process in self.processes() {
             self.end_one(process, limit)?;
         }
-        let marks = self.log.merged();
+        let facts = self.log.merged();
         let no_space = contract::Value::Text(DiskError::NoSpace.to_string());
-        let failed_calls = marks.iter().filter(|seen| seen.mark.kind == "system.disk_error");
+        let failed_calls = facts.iter().filter(|seen| seen.mark.kind == "system.disk_error");
         let failed_calls = failed_calls.filter(|seen| seen.mark.get("error") == Some(&no_space));
         let failed_calls: u64 = failed_calls.filter_map(|seen| seen.mark.number("calls")).sum();
         if let Some(tally) = self.tallies.get_mut("disk_full") {
             tally.fired = failed_calls;
         }
-        for (kind, effects) in injected::effects(&marks) {
+        for (kind, effects) in injected::effects(&facts) {
             if let Some(tally) = self.tallies.get_mut(kind.as_str()) {
                 tally.fired = effects;
             }
         }
         Ok(RunLog {
-            marks,
+            facts,
             faults: self.tallies.values().cloned().collect(),
             exits: std::mem::take(&mut self.exits),
             skipped: std::mem::take(&mut self.skipped),
             foreign_lines: self.log.foreign_lines(),
-            marks_lost: self.log.lost(),
+            facts_lost: self.log.lost(),
         })
     }
 
@@ -476,8 +476,8 @@ impl Cluster {
         let exit_stated = running.drain();
         self.exits.push(ExitReport { process, incarnation, how, asked });
         if !exit_stated && how != How::Code(0) {
-            let mark = mark!("system.exit", reason = "crash", why = format!("{how:?}"));
-            self.log.push(Observed { at: clock::monotonic(), process, incarnation, event: 0, mark });
+            let fact = mark!("system.exit", reason = "crash", why = format!("{how:?}"));
+            self.log.push(Observed { at: clock::monotonic(), process, incarnation, event: 0, mark: fact });
         }
     }
 }

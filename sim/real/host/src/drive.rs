@@ -112,7 +112,7 @@ impl Cluster {
             for planned in planned.drain(..due) {
                 self.inject(planned.strike)?;
             }
-            let seen = self.marks_after(*known);
+            let seen = self.facts_after(*known);
             *known += seen.len();
             if done(&seen) {
                 return Ok(true);

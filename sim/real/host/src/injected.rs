@@ -122,10 +122,10 @@ impl Cluster {
 }
 
 /// How many messages, connections and calls each kind of fault affected.
-pub(crate) fn effects(marks: &[Observed]) -> BTreeMap<String, u64> {
+pub(crate) fn effects(facts: &[Observed]) -> BTreeMap<String, u64> {
     let mut effects = BTreeMap::new();
-    for mark in marks.iter().map(|seen| &seen.mark).filter(|mark| mark.kind == "system.injected") {
-        if let (Some(kind), Some(number)) = (mark.text("kind"), mark.number("effects")) {
+    for fact in facts.iter().map(|seen| &seen.mark).filter(|fact| fact.kind == "system.injected") {
+        if let (Some(kind), Some(number)) = (fact.text("kind"), fact.number("effects")) {
             *effects.entry(kind.to_owned()).or_insert(0) += number;
         }
     }

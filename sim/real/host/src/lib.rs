@@ -31,6 +31,7 @@ pub mod disk_fill;
 pub mod drive;
 #[cfg(feature = "cluster")]
 pub mod engine;
+pub mod facts;
 #[cfg(feature = "cluster")]
 pub mod gateway;
 #[cfg(feature = "cluster")]
@@ -44,7 +45,6 @@ pub mod local;
 #[cfg(feature = "cluster")]
 mod log;
 mod machine;
-pub mod marks;
 #[cfg(feature = "cluster")]
 pub mod node;
 #[cfg(feature = "cluster")]
@@ -70,13 +70,13 @@ pub use cluster::{Cluster, ClusterConfig, ClusterError, RunLog, Seat};
 pub use disk_fill::Skipped;
 #[cfg(feature = "cluster")]
 pub use drive::{Injection, Planned};
+pub use facts::{Channel, FactSink, JsonLines};
 #[cfg(feature = "cluster")]
 pub use handle::{ProcessHandle, work_beside};
 #[cfg(feature = "cluster")]
 pub use injected::{NodeFault, Outage};
 pub use local::Local;
 pub use machine::MachineFault;
-pub use marks::{Channel, JsonLines, MarkSink};
 #[cfg(feature = "cluster")]
 pub use net::{
     Address, Folders, Limits, LinkFault, NamedAnswer, NamedGreeting, Names, Network, PeerLayouts, Problem, Refusal,

@@ -3,13 +3,13 @@
 //! The guarantees are those of [`contract::host::Host`], with three differences for a single program:
 //! it is process 0 of a system of one, what it sends goes nowhere, and alarms never ring.
 
-use crate::marks::MarkSink;
+use crate::facts::FactSink;
 use crate::storage::{DirStorage, Resolver};
 use crate::{clock, identity, random};
 use contract::disk::Storage;
 use contract::host::{Host, Identity, Liveness};
 use contract::timer::Alarm;
-use contract::{Duration, Mark, Observed, Payload, Pid, ProcessId, Time, Wall};
+use contract::{Duration, Fact, Observed, Payload, Pid, ProcessId, Time, Wall};
 use rand_chacha::ChaCha8Rng;
 use rand_core::Rng;
 use std::io;
@@ -20,14 +20,14 @@ pub struct Local {
     identity: Identity,
     storage: DirStorage,
     rng: ChaCha8Rng,
-    marks: Box<dyn MarkSink>,
+    facts: Box<dyn FactSink>,
 }
 
 /// Discards all facts.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct Silent;
 
-impl MarkSink for Silent {
+impl FactSink for Silent {
     fn state(&mut self, _: &Observed) {}
 }
 
@@ -37,9 +37,9 @@ impl Local {
     ///
     /// # Errors
     /// When the directory cannot be used, or the system tells neither who this process is nor gives random bytes.
-    pub fn open(data_dir: &Path, open_files_max: usize, marks: Box<dyn MarkSink>) -> io::Result<Local> {
+    pub fn open(data_dir: &Path, open_files_max: usize, facts: Box<dyn FactSink>) -> io::Result<Local> {
         let storage = DirStorage::open_dir(data_dir, open_files_max)?;
-        Ok(Local { identity: identity::identity()?, storage, rng: random::generator()?, marks })
+        Ok(Local { identity: identity::identity()?, storage, rng: random::generator()?, facts })
     }
 
     /// Makes `resolver` open the directory of each file that is opened, examined, created, renamed or removed.
@@ -72,8 +72,14 @@ impl Host for Local {
     fn storage(&mut self) -> &mut dyn Storage {
         &mut self.storage
     }
-    fn mark(&mut self, mark: Mark) {
-        self.marks.state(&Observed { at: clock::monotonic(), process: ProcessId(0), incarnation: 1, event: 0, mark });
+    fn mark(&mut self, fact: Fact) {
+        self.facts.state(&Observed {
+            at: clock::monotonic(),
+            process: ProcessId(0),
+            incarnation: 1,
+            event: 0,
+            mark: fact,
+        });
     }
     fn choose(&mut self, _site: &'static str) -> bool {
         false
@@ -89,12 +95,12 @@ mod tests {
     #[test]
     fn a_program_sees_itself_alive_and_its_facts_arrive() {
         let dir = tempfile::tempdir().unwrap();
-        let (sender, marks) = mpsc::channel();
+        let (sender, facts) = mpsc::channel();
         let mut local = Local::open(dir.path(), 8, Box::new(crate::Channel(sender))).unwrap();
         let me = local.identity();
         assert_eq!(local.liveness(me.pid), Liveness::Alive { started: me.started });
         local.mark(mark!("test.here", pid = me.pid.0));
-        assert_eq!(marks.try_recv().unwrap().mark.number("pid"), Some(u64::from(me.pid.0)));
+        assert_eq!(facts.try_recv().unwrap().mark.number("pid"), Some(u64::from(me.pid.0)));
         assert_ne!(local.random(), Local::open(dir.path(), 8, Box::new(Silent)).unwrap().random());
     }
 }

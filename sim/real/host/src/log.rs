@@ -11,30 +11,30 @@ const LINE_MAX: u64 = 8 << 20;
 /// Facts in the order of their arrival; those of one incarnation are in the order of their statement.
 #[derive(Debug)]
 pub(crate) struct Log {
-    marks: Mutex<Vec<Observed>>,
-    marks_max: usize,
+    facts: Mutex<Vec<Observed>>,
+    facts_max: usize,
     foreign_lines: AtomicU64,
     lost: AtomicU64,
 }
 
 impl Log {
-    pub(crate) fn new(marks_max: usize) -> Self {
-        Log { marks: Mutex::default(), marks_max, foreign_lines: AtomicU64::new(0), lost: AtomicU64::new(0) }
+    pub(crate) fn new(facts_max: usize) -> Self {
+        Log { facts: Mutex::default(), facts_max, foreign_lines: AtomicU64::new(0), lost: AtomicU64::new(0) }
     }
 
     /// Adds a fact; beyond the limit it is counted as lost.
     pub(crate) fn push(&self, observed: Observed) {
-        let mut marks = self.marks();
-        if marks.len() < self.marks_max {
-            marks.push(observed);
+        let mut facts = self.facts();
+        if facts.len() < self.facts_max {
+            facts.push(observed);
         } else {
             self.lost.fetch_add(1, Ordering::Relaxed);
         }
     }
 
-    pub(crate) fn marks(&self) -> MutexGuard<'_, Vec<Observed>> {
+    pub(crate) fn facts(&self) -> MutexGuard<'_, Vec<Observed>> {
         // A push leaves the vector whole whatever happens.
-        self.marks.lock().unwrap_or_else(PoisonError::into_inner)
+        self.facts.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
     /// Lines that were not facts of the process they came from: something else wrote to its standard output.
@@ -49,10 +49,10 @@ impl Log {
 
     /// All facts in the order of their times; equal times in the order of processes and incarnations.
     pub(crate) fn merged(&self) -> Vec<Observed> {
-        let mut marks = std::mem::take(&mut *self.marks());
+        let mut facts = std::mem::take(&mut *self.facts());
         // Stable, so the facts of one incarnation keep their order.
-        marks.sort_by_key(|seen| (seen.at, seen.process, seen.incarnation));
-        marks
+        facts.sort_by_key(|seen| (seen.at, seen.process, seen.incarnation));
+        facts
     }
 
     /// Reads the lines of one incarnation until its pipe ends; whether it stated its own exit. A line
@@ -89,8 +89,8 @@ mod tests {
     use contract::{ProcessId, Time, mark};
 
     fn seen(at: u64, process: u32, note: u64) -> Observed {
-        let mark = mark!("test.note", note = note, list = vec![1_u64, 2], word = "a \"b\"\n", flag = true);
-        Observed { at: Time(at), process: ProcessId(process), incarnation: 1, event: 0, mark }
+        let fact = mark!("test.note", note = note, list = vec![1_u64, 2], word = "a \"b\"\n", flag = true);
+        Observed { at: Time(at), process: ProcessId(process), incarnation: 1, event: 0, mark: fact }
     }
 
     fn line(seen: &Observed) -> String {
@@ -103,15 +103,15 @@ mod tests {
         let mut text = line(&seen(5, 1, 1)) + "running 1 test\n" + &line(&seen(6, 2, 2)) + &line(&seen(7, 1, 3));
         text.truncate(text.len() - 1);
         assert!(!log.read_lines(text.as_bytes(), |seen| seen.process == ProcessId(1)));
-        assert_eq!(*log.marks(), [seen(5, 1, 1)]);
+        assert_eq!(*log.facts(), [seen(5, 1, 1)]);
         assert_eq!(log.foreign_lines(), 2);
     }
 
     #[test]
     fn merging_orders_by_time_and_keeps_each_stream() {
         let log = Log::new(4);
-        for mark in [seen(9, 2, 1), seen(5, 1, 2), seen(9, 1, 3), seen(9, 1, 4), seen(1, 1, 5)] {
-            log.push(mark);
+        for fact in [seen(9, 2, 1), seen(5, 1, 2), seen(9, 1, 3), seen(9, 1, 4), seen(1, 1, 5)] {
+            log.push(fact);
         }
         assert_eq!(log.lost(), 1);
         assert_eq!(log.merged(), [seen(5, 1, 2), seen(9, 1, 3), seen(9, 1, 4), seen(9, 2, 1)]);

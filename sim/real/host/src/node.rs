@@ -3,9 +3,9 @@
 //! [`run_process`](crate::run_process) runs a node of one process as an OS process; this is for those who
 //! are inside an actix system already.
 
+use crate::facts::FactSink;
 use crate::handle::ProcessHandle;
 use crate::identity;
-use crate::marks::MarkSink;
 use crate::process::{Boot, Exit, ProcessActor, ProcessHost, ProcessMailbox, Quit};
 use crate::random;
 use crate::run::ExitStatus;
@@ -48,7 +48,7 @@ pub struct LocalProcess {
     /// A fixed seed for tests; `None` asks the operating system.
     pub seed: Option<u64>,
     /// Where its facts go.
-    pub marks: Box<dyn MarkSink>,
+    pub facts: Box<dyn FactSink>,
     /// For a process that has threads of its own; it is opened before the process starts.
     pub door: Option<ProcessHandle>,
 }
@@ -273,7 +273,7 @@ fn process_host(
         outlet: local.door.and_then(|handle| handle.outlet()),
         storage,
         rng,
-        marks: local.marks,
+        facts: local.facts,
         stats: Arc::clone(network.stats()),
         alarms: Default::default(),
         trace: None,

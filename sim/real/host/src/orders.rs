@@ -2,7 +2,7 @@
 //! [`Assignment`](crate::Assignment).
 
 use crate::machine::{MACHINE, MachineFault};
-use contract::{Mark, ProcessId, Time, mark};
+use contract::{Fact, ProcessId, Time, mark};
 use net::{LinkFault, Router};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
@@ -80,7 +80,7 @@ impl Injector {
     }
 
     /// Carries out an order. At the end of a fault, returns what it did.
-    pub(crate) fn execute(&mut self, order: Order) -> Option<Mark> {
+    pub(crate) fn execute(&mut self, order: Order) -> Option<Fact> {
         match order {
             Order::Begin(Begun { id, kind, during, fault }) => {
                 match fault {
@@ -99,7 +99,7 @@ impl Injector {
     }
 
     /// Ends all faults and returns what they did.
-    pub(crate) fn end(&mut self) -> Vec<Mark> {
+    pub(crate) fn end(&mut self) -> Vec<Fact> {
         let (ids, at): (Vec<u64>, _) = (self.kinds.keys().copied().collect(), crate::clock::monotonic());
         ids.into_iter().filter_map(|id| self.execute(Order::End { id, at })).collect()
     }

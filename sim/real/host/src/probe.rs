@@ -21,20 +21,20 @@ pub fn measure(folder: &Path) -> Result<BTreeMap<String, Vec<u64>>, NodeError> {
     let reserve = || ReservedPort::on_loopback().map_err(|error| NodeError(format!("cannot reserve a port: {error}")));
     let ports = [reserve()?, reserve()?];
     let peers: BTreeMap<_, _> = (0..).map(ProcessId).zip(ports.iter().map(ReservedPort::address)).collect();
-    let (sender, marks) = std::sync::mpsc::channel();
+    let (sender, facts) = std::sync::mpsc::channel();
     let start = |(&id, &listen)| {
         let blueprint = contract::cell::blueprint::<Probe>(());
-        let marks = Box::new(Channel(sender.clone()));
+        let facts = Box::new(Channel(sender.clone()));
         let data_dir = folder.to_owned();
-        let processes = vec![LocalProcess { id, incarnation: 1, blueprint, data_dir, seed: None, marks, door: None }];
+        let processes = vec![LocalProcess { id, incarnation: 1, blueprint, data_dir, seed: None, facts, door: None }];
         Node::start(NodeConfig { cluster: 0, listen, peers: peers.clone(), limits: Limits::default(), processes })
     };
     let collect = move || {
         let mut times: BTreeMap<String, Vec<u64>> = BTreeMap::new();
         while times.get("sync").is_none_or(|syncs| syncs.len() < ROUNDS) {
-            let mark = marks.recv_timeout(TIMEOUT).ok().filter(|seen| seen.mark.kind != "system.exit")?.mark;
-            for (name, _) in mark.facts.iter().filter(|_| mark.kind == "probe.took") {
-                times.entry(name.to_string()).or_default().extend(mark.number(name));
+            let fact = facts.recv_timeout(TIMEOUT).ok().filter(|seen| seen.mark.kind != "system.exit")?.mark;
+            for (name, _) in fact.fields.iter().filter(|_| fact.kind == "probe.took") {
+                times.entry(name.to_string()).or_default().extend(fact.number(name));
             }
         }
         for times in times.values_mut() {

@@ -5,9 +5,9 @@
 //! the process, and nothing more of it runs.
 
 use crate::alarms::Alarms;
+use crate::facts::FactSink;
 use crate::handle::{Outlet, ProcessHandle};
 use crate::machine::MACHINE;
-use crate::marks::MarkSink;
 use crate::storage::DirStorage;
 use crate::vitals::{Vitals, Waiting};
 use crate::{clock, identity};
@@ -17,7 +17,7 @@ use contract::disk::Storage;
 use contract::host::{Host, Identity, Liveness};
 use contract::mark;
 use contract::timer::Alarm;
-use contract::{Duration, Halt, Mark, Observed, Payload, Pid, ProcessId, Protocol, Time, Wall};
+use contract::{Duration, Fact, Halt, Observed, Payload, Pid, ProcessId, Protocol, Time, Wall};
 use net::stats::{Count, Stats};
 use net::{Content, Delivery, Mailbox, Router, Trace};
 use rand_chacha::ChaCha8Rng;
@@ -48,7 +48,7 @@ pub(crate) struct ProcessHost {
     pub(crate) outlet: Option<Outlet>,
     pub(crate) storage: DirStorage,
     pub(crate) rng: ChaCha8Rng,
-    pub(crate) marks: Box<dyn MarkSink>,
+    pub(crate) facts: Box<dyn FactSink>,
     pub(crate) stats: Arc<Stats>,
     pub(crate) alarms: Alarms,
     /// The request that caused the current event, if it is followed.
@@ -91,9 +91,9 @@ impl Host for ProcessHost {
     fn storage(&mut self) -> &mut dyn Storage {
         &mut self.storage
     }
-    fn mark(&mut self, mark: Mark) {
+    fn mark(&mut self, fact: Fact) {
         let at = clock::monotonic();
-        self.marks.state(&Observed { at, process: self.me, incarnation: self.incarnation, event: 0, mark });
+        self.facts.state(&Observed { at, process: self.me, incarnation: self.incarnation, event: 0, mark: fact });
     }
     fn choose(&mut self, _site: &'static str) -> bool {
         false

@@ -1,7 +1,7 @@
 //! A spawned OS process reads its assignment, runs one process of the plan, and exits with a status.
 
+use crate::facts::{FactSink, JsonLines};
 use crate::handle::ProcessHandle;
-use crate::marks::{JsonLines, MarkSink};
 use crate::node::{LocalProcess, Node, NodeConfig, NodeError};
 use crate::orders::{self, Inherited, Injector, Order};
 use crate::process::Exit;
@@ -90,7 +90,7 @@ pub enum ExitStatus {
 
 impl ExitStatus {
     /// The exit status of the OS process: 0 stopped, 20 halted, 21 panicked, 22 could not start, 24 stuck, 25 halted
-    /// for good. One more is given elsewhere: [`MARKS_LOST`](crate::marks::MARKS_LOST).
+    /// for good. One more is given elsewhere: [`FACTS_LOST`](crate::marks::FACTS_LOST).
     pub fn code(&self) -> u8 {
         match self {
             ExitStatus::Stopped => 0,
@@ -155,37 +155,37 @@ async fn supervise(config: ProcessConfig) -> Result<ExitStatus, NodeError> {
     let stdout = || JsonLines::stdout().map_err(|error| NodeError(format!("cannot use standard output: {error}")));
     let Assignment { cluster, process, incarnation, listen, peers, data_dir, inherited } = assignment;
     inherited.apply();
-    let marks = Box::new(stdout()?);
+    let facts = Box::new(stdout()?);
     let mut stdout = stdout()?;
-    let local = LocalProcess { id: process, incarnation, blueprint, data_dir, seed, marks, door: handle };
+    let local = LocalProcess { id: process, incarnation, blueprint, data_dir, seed, facts, door: handle };
     let mut node = Node::start(NodeConfig { cluster, listen, peers, limits, processes: vec![local] })?;
     let mut injector = Injector::new(node.router(), inherited);
     let mut orders =
         if stop_at_stdin_end { Some(orders::receive().map_err(|error| NodeError(error.to_string()))?) } else { None };
-    let mut emit = |mark| {
+    let mut emit = |fact| {
         let at = crate::clock::monotonic();
-        stdout.state(&Observed { at, process, incarnation, event: 0, mark });
+        stdout.state(&Observed { at, process, incarnation, event: 0, mark: fact });
     };
     let status = loop {
         tokio::select! {
             (_, status) = node.ended() => break status,
             () = &mut stop => {
                 // A process that waits for a hung disk cannot stop.
-                for mark in injector.end() {
-                    emit(mark);
+                for fact in injector.end() {
+                    emit(fact);
                 }
                 break node.stop().await;
             }
             order = next(&mut orders) => match order {
-                Some(order) => if let Some(mark) = injector.execute(order) {
-                    emit(mark);
+                Some(order) => if let Some(fact) = injector.execute(order) {
+                    emit(fact);
                 },
                 None => break node.stop().await,
             }
         }
     };
-    for mark in injector.end() {
-        emit(mark);
+    for fact in injector.end() {
+        emit(fact);
     }
     if status == ExitStatus::Stopped {
         emit(node.stats().mark());

@@ -1,6 +1,6 @@
 //! Counters of the events and errors on a node's network.
 
-use contract::Mark;
+use contract::Fact;
 use contract::codec::CodecError;
 use std::sync::atomic::{AtomicU64, Ordering};
 
@@ -132,9 +132,9 @@ impl Stats {
     }
 
     /// The counters that are not zero, as the fact `system.stats`.
-    pub fn mark(&self) -> Mark {
+    pub fn mark(&self) -> Fact {
         let counted = self.snapshot().into_iter().filter(|&(_, number)| number > 0);
-        counted.fold(Mark::new("system.stats"), |mark, (name, number)| mark.with(name, number))
+        counted.fold(Fact::new("system.stats"), |fact, (name, number)| fact.with(name, number))
     }
 
     /// Counts the end of a connection.

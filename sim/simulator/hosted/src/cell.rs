@@ -13,7 +13,7 @@ use contract::plan::RoleKind;
 use contract::program::Application;
 use contract::report::{PacketKind, TcpSegment, Wait};
 use contract::timer::Alarm;
-use contract::{Duration, Halt, Host, Inbox as _, Mark, Payload, ProcessId, Protocol, Time};
+use contract::{Duration, Fact, Halt, Host, Inbox as _, Payload, ProcessId, Protocol, Time};
 use scenario::panics::Caught;
 use scenario::{Blame, Interruption, NodeLog, Unwound};
 use std::cell::RefCell;
@@ -45,7 +45,7 @@ impl Blueprint for Program {
         let state = RefCell::new(State::Recorded(Tape::default()));
         let mut hosted = Hosted { boot, state, generation: 0, armed: None, awaits_healing: false };
         if self.0.kind == RoleKind::Workload || self.0.application().is_some_and(Application::takes_steps) {
-            host.mark(Mark::new(oracles::convergence::BEGAN));
+            host.mark(Fact::new(oracles::convergence::BEGAN));
         }
         hosted.turn(Input::Time, host)?;
         Ok(Box::new(hosted))
@@ -251,7 +251,7 @@ fn ended(end: End, os: &Os, host: &mut dyn Host) -> Result<(), Halt> {
             return halt("stopped by SIGTERM".to_owned(), os, host);
         }
         (End::Succeeded, RoleKind::System) => {}
-        (End::Succeeded, RoleKind::Workload) => host.mark(Mark::new("workload.done")),
+        (End::Succeeded, RoleKind::Workload) => host.mark(Fact::new("workload.done")),
         (End::Failed(why), RoleKind::System) => return halt(why, os, host),
         (End::Failed(why), RoleKind::Workload) => {
             let caught =

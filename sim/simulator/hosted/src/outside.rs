@@ -9,7 +9,7 @@ use contract::disk::{Space, Stat, Storage};
 use contract::machine::{Attributes, Conditions, DiskTiming, InodeId, InodeMetadata, Machine, Notice, Update};
 use contract::report::ProcessEvent;
 use contract::step::Steps;
-use contract::{DiskError, Duration, File, Mark, Open, ProcessId, Time, Wall};
+use contract::{DiskError, Duration, Fact, File, Open, ProcessId, Time, Wall};
 use std::hash::{Hash, Hasher};
 use std::sync::Arc;
 
@@ -29,7 +29,7 @@ pub fn diverge() -> ! {
     scenario::Interruption::Diverged.raise(DIVERGED)
 }
 /// About what the oracles keep of a fact.
-const MARK_BYTES: usize = 512;
+const FACT_BYTES: usize = 512;
 
 /// An event that wakes a process.
 #[derive(Clone, Debug)]
@@ -293,7 +293,7 @@ impl Outside {
         self.tell_machine(|machine| machine.note_socket_change(sent));
     }
 
-    pub fn mark(&mut self, mark: Mark) {
+    pub fn mark(&mut self, fact: Fact) {
         fn hash(value: &contract::Value, digest: &mut Digest) {
             match value {
                 contract::Value::Flag(flag) => flag.hash(digest),
@@ -307,17 +307,17 @@ impl Outside {
                 }
             }
         }
-        self.tape.watches_disk |= mark.kind == WATCH_DISK;
-        mark.kind.hash(&mut self.tape.digest);
-        for (_, value) in &mark.facts {
+        self.tape.watches_disk |= fact.kind == WATCH_DISK;
+        fact.kind.hash(&mut self.tape.digest);
+        for (_, value) in &fact.fields {
             hash(value, &mut self.tape.digest);
         }
         if let Some(host) = self.host.get() {
-            if mark.kind == WATCH_DISK && host.machine().is_some_and(|machine| machine.since_last_exit().is_none()) {
-                host.mark(Mark::new("hosted.cold_start"));
+            if fact.kind == WATCH_DISK && host.machine().is_some_and(|machine| machine.since_last_exit().is_none()) {
+                host.mark(Fact::new("hosted.cold_start"));
             }
-            self.tape.bytes += MARK_BYTES;
-            host.mark(mark);
+            self.tape.bytes += FACT_BYTES;
+            host.mark(fact);
         }
     }
 
@@ -425,7 +425,7 @@ impl Outside {
         if self.tape.watches_disk
             && let Err(DiskError::NoSpace | DiskError::Io | DiskError::ReadOnly | DiskError::TooManyOpen) = answer
         {
-            host.mark(Mark::new("hosted.disk_failed"));
+            host.mark(Fact::new("hosted.disk_failed"));
         }
         self.now = host.now().max(self.now);
         self.tape.push(Entry::Answer { now: self.now, owed: self.owed, answer: answer.clone() });

@@ -6,7 +6,7 @@
 
 use crate::event::Message;
 use crate::world::World;
-use contract::{Mark, ProcessId, Value, mark};
+use contract::{Fact, ProcessId, Value, mark};
 use xxhash_rust::xxh3::{xxh3_64, xxh3_64_with_seed};
 
 /// Bounds the memory of a long run. Later details only enter the digest.
@@ -35,13 +35,13 @@ pub struct Detail {
     /// `mark`, `disk call` or `lost message`.
     pub what: &'static str,
     /// Its name and values.
-    pub values: Mark,
+    pub values: Fact,
 }
 
 impl Details {
     fn add(&mut self, detail: Detail) {
         self.mix(b'k', detail.values.kind.as_bytes());
-        for (name, value) in &detail.values.facts {
+        for (name, value) in &detail.values.fields {
             self.mix(b'=', name.as_bytes());
             self.mix_value(value);
         }
@@ -84,14 +84,14 @@ impl World {
 
     /// Calls `values` only if details are kept.
     #[inline]
-    pub(crate) fn detail(&mut self, process: ProcessId, what: &'static str, values: impl FnOnce() -> Mark) {
+    pub(crate) fn detail(&mut self, process: ProcessId, what: &'static str, values: impl FnOnce() -> Fact) {
         if self.details.is_some() {
             self.add_detail(process, what, values());
         }
     }
 
     #[cold]
-    fn add_detail(&mut self, process: ProcessId, what: &'static str, values: Mark) {
+    fn add_detail(&mut self, process: ProcessId, what: &'static str, values: Fact) {
         let Some(details) = &mut self.details else { return };
         let fingerprint = self.trace.latest().map_or(0, |record| record.fingerprint);
         details.add(Detail { event: self.trace.events(), fingerprint, process, what, values });
@@ -99,7 +99,7 @@ impl World {
 }
 
 /// The values of a lost message.
-pub(crate) fn of_message(message: &Message) -> Mark {
+pub(crate) fn of_message(message: &Message) -> Fact {
     let mut bytes = Vec::new();
     // An error must not panic here: a run that keeps no details never encodes this message.
     let hash = message.payload.encode(&mut bytes).map_or(0, |()| xxh3_64(&bytes));

@@ -13,7 +13,7 @@ use crate::syscall::ProcessHost;
 use crate::world::World;
 use contract::disk::{Space, Stat, Storage};
 use contract::machine::DiskTiming;
-use contract::{DiskError, File, Mark, Open, mark};
+use contract::{DiskError, Fact, File, Open, mark};
 use std::ops::Range;
 
 /// Identifies a disk call in the fingerprint.
@@ -75,7 +75,7 @@ impl ProcessHost<'_> {
 
     /// Keeps the arguments that [`ProcessHost::call`] drops in whole or in part.
     #[inline]
-    fn detail(&mut self, arguments: impl FnOnce() -> Mark) {
+    fn detail(&mut self, arguments: impl FnOnce() -> Fact) {
         self.world.detail(self.process, "disk call", arguments);
     }
 

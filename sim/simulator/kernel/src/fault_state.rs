@@ -90,7 +90,7 @@ impl FaultState {
 
     /// Whether any slot waits for a fact.
     #[inline]
-    pub fn awaits_marks(&self) -> bool {
+    pub fn awaits_facts(&self) -> bool {
         self.armed > 0
     }
 

@@ -11,7 +11,7 @@ use crate::trace::{Record, What};
 use crate::world::World;
 use contract::machine::Notice;
 use contract::timer::Alarm;
-use contract::{Halt, Mark, NodeId, ProcessId};
+use contract::{Fact, Halt, NodeId, ProcessId};
 use std::sync::Arc;
 
 impl World {
@@ -103,8 +103,8 @@ impl World {
         let is_same = self.processes[process].incarnation == incarnation;
         let Some(stop) = self.lifecycles[process].stop.filter(|_| is_same) else { return };
         // The fact belongs to the event that `end` records, and must come before the exit.
-        let mark = Mark::new("system.grace_expired").with("after_ms", stop.grace / 1_000_000);
-        self.add_mark(process, self.now, self.trace.events() + 1, mark);
+        let fact = Fact::new("system.grace_expired").with("after_ms", stop.grace / 1_000_000);
+        self.add_fact(process, self.now, self.trace.events() + 1, fact);
         self.end(process, KILLED, self.downtime(process));
     }
 
@@ -114,13 +114,13 @@ impl World {
         let record = Record::of_process(What::Halt, process, incarnation);
         let event = self.trace.push(self.now, Record { cause: self.trace.events(), ..record });
         if let Some(stop) = self.lifecycles[process].stop {
-            self.mark_exit(process, local, event, Mark::new("system.exit").with("reason", stop.reason));
+            self.mark_exit(process, local, event, Fact::new("system.exit").with("reason", stop.reason));
         } else {
             if self.trace.narrates() {
                 self.remark(halt.reason.clone());
             }
-            let mark = Mark::new("system.exit").with("reason", "halt").with("why", halt.reason.as_str());
-            self.mark_exit(process, local, event, mark);
+            let fact = Fact::new("system.exit").with("reason", "halt").with("why", halt.reason.as_str());
+            self.mark_exit(process, local, event, fact);
         }
         let mut wait = self.downtime(process);
         if self.lifecycles[process].stop.is_none() {
@@ -132,15 +132,15 @@ impl World {
     }
 
     /// Records the fact `system.exit`, and keeps what the next incarnation and a report need of it.
-    pub(crate) fn mark_exit(&mut self, process: ProcessId, at: u64, event: u64, mark: Mark) {
+    pub(crate) fn mark_exit(&mut self, process: ProcessId, at: u64, event: u64, fact: Fact) {
         let boot = self.nodes[self.topology.node_of(process)].boot;
         let lifecycle = &mut self.lifecycles[process];
         lifecycle.exit = Some(Exit { at, boot });
-        lifecycle.halt = mark.text("why").map(Arc::from);
+        lifecycle.halt = fact.text("why").map(Arc::from);
         lifecycle.notices = 0;
         let has_failed = lifecycle.halt.is_some();
         self.follow_exit(process, at, has_failed);
-        self.add_mark(process, at, event, mark);
+        self.add_fact(process, at, event, fact);
     }
 
     fn downtime(&self, process: ProcessId) -> u64 {

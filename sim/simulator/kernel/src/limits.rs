@@ -66,8 +66,8 @@ impl World {
         }
         self.lose(message);
         let why = format!("{}: longer than {} bytes", message.payload.name(), self.limits.message_bytes);
-        let mark = mark!("system.unsendable", to = message.to.0, why = why);
-        self.add_mark(message.from, self.now, self.trace.events(), mark);
+        let fact = mark!("system.unsendable", to = message.to.0, why = why);
+        self.add_fact(message.from, self.now, self.trace.events(), fact);
         true
     }
 
@@ -95,7 +95,7 @@ impl World {
             }
             let Some(Event::Message(message)) = self.processes[to].mailbox.remove(oldest) else { return };
             self.lose(&message);
-            self.add_mark(to, self.now, self.trace.events(), mark!("system.overflow", from = from.0));
+            self.add_fact(to, self.now, self.trace.events(), mark!("system.overflow", from = from.0));
         }
     }
 

@@ -12,7 +12,7 @@ use contract::machine::{Attributes, Claim, Conditions, DiskTiming, InodeId, Inod
 use contract::report::ProcessEvent;
 use contract::step::Steps;
 use contract::timer::Alarm;
-use contract::{DiskError, Duration, File, Host, Mark, Open, Payload, Pid, ProcessId, Time, Wall};
+use contract::{DiskError, Duration, Fact, File, Host, Open, Payload, Pid, ProcessId, Time, Wall};
 use std::ops::Range;
 
 impl World {
@@ -167,8 +167,8 @@ impl Host for Narrator<'_, '_> {
         if is_preemption {
             // Only effects have an origin, so a fact that no oracle sees carries that of the preemption.
             let origin = self.host.world.trace.origin();
-            let mark = Note::Mark { at: Time(self.host.local), mark: Mark::new("system.preempted"), origin };
-            self.host.world.narrate(self.host.event, mark);
+            let fact = Note::Fact { at: Time(self.host.local), fact: Fact::new("system.preempted"), origin };
+            self.host.world.narrate(self.host.event, fact);
         }
     }
     fn machine(&mut self) -> Option<&mut dyn Machine> {
@@ -188,8 +188,8 @@ impl Host for Narrator<'_, '_> {
     fn storage(&mut self) -> &mut dyn Storage {
         self
     }
-    fn mark(&mut self, mark: Mark) {
-        self.host.mark(mark);
+    fn mark(&mut self, fact: Fact) {
+        self.host.mark(fact);
     }
     fn message_bytes_max(&self) -> usize {
         self.host.message_bytes_max()

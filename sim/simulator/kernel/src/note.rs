@@ -9,7 +9,7 @@ use crate::disk::loss::Loss;
 use crate::origin::Origin;
 use contract::machine::Notice;
 use contract::report::ProcessEvent;
-use contract::{Mark, NodeId, Payload, ProcessId, Time};
+use contract::{Fact, NodeId, Payload, ProcessId, Time};
 use std::collections::BTreeMap;
 use std::ops::Range;
 
@@ -43,11 +43,11 @@ pub enum Note {
     /// The handler called the disk.
     Disk(DiskCall),
     /// The process, or its host, made a fact.
-    Mark {
+    Fact {
         /// When, in true time.
         at: Time,
         /// The fact.
-        mark: Mark,
+        fact: Fact,
         /// Where in the program it was made.
         origin: Origin,
     },

@@ -12,7 +12,7 @@ use crate::trace::{Record, What};
 use crate::world::World;
 use contract::disk::Open;
 use contract::plan::Plan;
-use contract::{DiskError, Mark, NodeId, ProcessId};
+use contract::{DiskError, Fact, NodeId, ProcessId};
 use rand_chacha::ChaCha8Rng;
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -29,7 +29,7 @@ pub trait Operator: Send {
     /// Whether it has a task, and so needs to be polled.
     fn is_busy(&self) -> bool;
     /// Sees every fact that it has not caused itself.
-    fn observe(&mut self, process: ProcessId, mark: &Mark, plan: &Plan);
+    fn observe(&mut self, process: ProcessId, mark: &Fact, plan: &Plan);
     /// A clone, for clones of the world.
     fn clone_box(&self) -> Box<dyn Operator>;
 }
@@ -104,7 +104,7 @@ impl World {
             if state.is_up() {
                 let at = state.busy_until.max(self.now);
                 let event = self.trace.push(self.now, Record::of_process(What::Halt, process, state.incarnation));
-                self.mark_exit(process, at, event, Mark::new("system.exit").with("reason", "stop"));
+                self.mark_exit(process, at, event, Fact::new("system.exit").with("reason", "stop"));
                 self.adopt_orphans(process, 0, event);
                 self.release(process);
                 self.faults.fired(task.slot);
@@ -217,11 +217,11 @@ impl World {
     }
 
     /// Records a step of a task, as a fact of `process`.
-    pub fn report(&mut self, task: &Task, process: ProcessId, mark: Mark) {
+    pub fn report(&mut self, task: &Task, process: ProcessId, fact: Fact) {
         let node = self.topology.node_of(process);
         // No occurrence has the number 0.
         let event = self.trace.push(self.now, Record::of_slot(What::Strike, node, task.slot, 0));
-        self.add_mark(process, self.now, event, mark);
+        self.add_fact(process, self.now, event, fact);
     }
 
     /// Ends the occurrence, so that its slot can have another.

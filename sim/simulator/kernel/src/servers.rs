@@ -5,7 +5,7 @@
 
 use crate::disk::FileSystem;
 use crate::work::is_success;
-use contract::{Mark, NodeId, ProcessId};
+use contract::{Fact, NodeId, ProcessId};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
@@ -60,8 +60,8 @@ impl Servers {
     }
 
     /// Servers that take part in successful work are in no restart loop, however often they exit.
-    pub fn follow_mark(&mut self, process: ProcessId, mark: &Mark) {
-        if is_success(mark) || mark.kind == "delivery.received" {
+    pub fn follow_fact(&mut self, process: ProcessId, fact: &Fact) {
+        if is_success(fact) || fact.kind == "delivery.received" {
             for (_, it) in self.loops.iter_mut().filter(|(id, it)| **id == process || it.isolated_failures == 0) {
                 *it = RestartLoop { has_talked: it.has_talked, ..RestartLoop::default() };
             }

@@ -13,7 +13,7 @@ use contract::machine::{DiskTiming, Machine};
 use contract::step;
 use contract::time::nanos;
 use contract::timer::Alarm;
-use contract::{Duration, Host, Mark, NodeId, Payload, Pid, ProcessId, Time, Wall};
+use contract::{Duration, Fact, Host, NodeId, Payload, Pid, ProcessId, Time, Wall};
 use rand_core::Rng;
 use std::cell::Cell;
 use xxhash_rust::xxh3::xxh3_64;
@@ -286,13 +286,13 @@ impl Host for ProcessHost<'_> {
         self
     }
 
-    fn mark(&mut self, mark: Mark) {
-        let mut hash = xxh3_64(mark.kind.as_bytes());
-        for (name, value) in &mark.facts {
+    fn mark(&mut self, fact: Fact) {
+        let mut hash = xxh3_64(fact.kind.as_bytes());
+        for (name, value) in &fact.fields {
             hash = crate::draw::fold(hash ^ xxh3_64(name.as_bytes()), value_hash(value) | 1);
         }
         self.world.trace.absorb(hash, &[]);
-        self.world.add_mark(self.process, self.local, self.event, mark);
+        self.world.add_fact(self.process, self.local, self.event, fact);
     }
 
     fn message_bytes_max(&self) -> usize {
@@ -313,7 +313,7 @@ impl Host for ProcessHost<'_> {
         let lowering = self.world.lowered.as_mut().and_then(|lowered| lowered.lower(name, least, usual));
         let Some(Lowering { value, is_first_use }) = lowering else { return usual };
         if is_first_use {
-            self.mark(Mark::new("system.lowered").with("limit", constant(name)).with("to", value).with("from", usual));
+            self.mark(Fact::new("system.lowered").with("limit", constant(name)).with("to", value).with("from", usual));
         }
         value
     }

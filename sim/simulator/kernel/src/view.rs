@@ -60,8 +60,8 @@ impl World {
         let incarnation = self.processes[process].incarnation;
         let paths = self.files(node).into_iter().map(|(path, ..)| path);
         let names = paths.filter(|path| !path.ends_with('/')).map(|path| path.trim_start_matches('/').to_owned());
-        let mark = mark!("system.files", node = node.0, names = names.collect::<Vec<String>>());
-        Some(Observed { at: self.now(), process, incarnation, event: 0, mark })
+        let fact = mark!("system.files", node = node.0, names = names.collect::<Vec<String>>());
+        Some(Observed { at: self.now(), process, incarnation, event: 0, mark: fact })
     }
 
     /// The visible contents of a file; `None` if there is no such file.
@@ -189,7 +189,7 @@ impl World {
             Note::Message { payload, .. } => format!("{} {payload:?}", payload.name()),
             Note::Sent { to, protocol, .. } => format!("send {protocol} to {}", process(*to)),
             Note::Disk(call) => format!("{call} at {}", call.at),
-            Note::Mark { mark, .. } => mark.to_string(),
+            Note::Fact { fact, .. } => fact.to_string(),
             Note::Struck(nodes) => {
                 let names: Vec<&str> = nodes.iter().map(|node| &*self.plan.nodes[node.0 as usize].name).collect();
                 format!("on {}", names.join(" "))

@@ -5,7 +5,7 @@ use crate::effect::Cut;
 use crate::points::Points;
 use contract::history::{COMPLETE, Outcome};
 use contract::machine::Claim;
-use contract::{Mark, NodeId, ProcessId};
+use contract::{Fact, NodeId, ProcessId};
 use std::collections::{BTreeMap, BTreeSet};
 
 /// What the clients have done so far.
@@ -44,9 +44,9 @@ pub(crate) enum Ration {
 }
 
 /// Whether a fact shows that the system has served a request.
-pub fn is_success(mark: &Mark) -> bool {
-    matches!(&*mark.kind, "log.acked" | "delivery.acked")
-        || mark.kind == COMPLETE && mark.text("outcome") == Some(Outcome::Ok.word())
+pub fn is_success(fact: &Fact) -> bool {
+    matches!(&*fact.kind, "log.acked" | "delivery.acked")
+        || fact.kind == COMPLETE && fact.text("outcome") == Some(Outcome::Ok.word())
 }
 
 impl Work {

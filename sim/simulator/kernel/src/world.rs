@@ -9,11 +9,11 @@ use crate::disk::image::FilledPages;
 use crate::draw::{Draw, Identity, Purpose, StreamFor, within};
 use crate::effect::Effect;
 use crate::event::{Event, Message};
+use crate::facts::Facts;
 use crate::fault::FaultSpec;
 use crate::fault_state::FaultState;
 use crate::limits::HostLimits;
 use crate::lowered::Lowered;
-use crate::marks::Marks;
 use crate::net::Net;
 use crate::note::Note;
 use crate::operator::Operator;
@@ -30,7 +30,7 @@ use contract::cell::{Cell, Stop};
 use contract::codec::CodecError;
 use contract::machine::Conditions;
 use contract::plan::Plan;
-use contract::{Mark, NodeId, Observed, Payload, ProcessId, Time};
+use contract::{Fact, NodeId, Observed, Payload, ProcessId, Time};
 use rand_chacha::ChaCha8Rng;
 use std::sync::Arc;
 use xxhash_rust::xxh3::xxh3_64;
@@ -75,7 +75,7 @@ pub struct World {
     pub(crate) work: Work,
     pub(crate) servers: Option<Box<Servers>>,
     pub(crate) steps: StepState,
-    pub(crate) marks: Marks,
+    pub(crate) facts: Facts,
     pub(crate) trace: Trace,
     /// Effects since they were last taken; `None` if they are not listed.
     pub(crate) effects: Option<Vec<Effect>>,
@@ -115,7 +115,7 @@ impl World {
             work: Work::default(),
             servers: None,
             steps: StepState::default(),
-            marks: Marks::default(),
+            facts: Facts::default(),
             trace: Trace::new(settings),
             effects: None,
             details: None,
@@ -211,8 +211,8 @@ impl World {
     }
 
     /// Moves the facts that no crash can undo any more to `into`, in the order of their times.
-    pub fn take_marks(&mut self, into: &mut Vec<Observed>) {
-        self.marks.take(self.now, into);
+    pub fn take_facts(&mut self, into: &mut Vec<Observed>) {
+        self.facts.take(self.now, into);
     }
 
     /// A hash over every event so far: equal runs have equal fingerprints after each step.
@@ -517,7 +517,7 @@ impl World {
         let blueprint = Arc::clone(self.build_of(process));
         let record = Record::of_process(What::Boot, process, incarnation);
         let event = self.trace.push(self.now, Record { digest: identity.0, ..record });
-        self.add_mark(process, self.now, event, Mark::new("system.boot"));
+        self.add_fact(process, self.now, event, Fact::new("system.boot"));
         let mut host = ProcessHost::new(self, process, event, identity);
         let result = host.prepare_disk(&*blueprint).and_then(|()| host.run(|host| blueprint.boot(host)));
         let local = host.end();
@@ -546,25 +546,25 @@ impl World {
     /// Whether a process runs under that id. One that halts runs to the end of its handler, where its exit is marked.
     pub(crate) fn has_pid(&self, process: ProcessId, pid: contract::Pid) -> bool {
         let state = &self.processes[process];
-        state.pid == pid && (state.is_up() || self.marks.awaits(process, self.now))
+        state.pid == pid && (state.is_up() || self.facts.awaits(process, self.now))
     }
 
     /// Records a fact in the order of its time.
-    pub(crate) fn add_mark(&mut self, process: ProcessId, at: u64, event: u64, mark: Mark) {
-        self.detail(process, "fact", || mark.clone());
+    pub(crate) fn add_fact(&mut self, process: ProcessId, at: u64, event: u64, fact: Fact) {
+        self.detail(process, "fact", || fact.clone());
         if self.trace.narrates() {
             let origin = self.trace.origin();
-            self.narrate(event, Note::Mark { at: Time(at), mark: mark.clone(), origin });
+            self.narrate(event, Note::Fact { at: Time(at), fact: fact.clone(), origin });
         }
         if let Some(operator) = &mut self.operator {
-            operator.observe(process, &mark, &self.plan);
+            operator.observe(process, &fact, &self.plan);
         }
-        self.follow_work(process, &mark, at);
-        if self.faults.awaits_marks() {
-            self.trigger(process, at, &mark.kind);
+        self.follow_work(process, &fact, at);
+        if self.faults.awaits_facts() {
+            self.trigger(process, at, &fact.kind);
         }
         let incarnation = self.processes[process].incarnation;
-        self.marks.add(Observed { at: Time(at), process, incarnation, event, mark });
+        self.facts.add(Observed { at: Time(at), process, incarnation, event, mark: fact });
     }
 }
 

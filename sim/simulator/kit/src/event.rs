@@ -7,7 +7,7 @@ use contract::disk::Storage;
 use contract::host::{Host, Identity, Liveness};
 use contract::plan::Plan;
 use contract::timer::Alarm;
-use contract::{Duration, Mark, Payload, Pid, ProcessId, Time, Wall};
+use contract::{Duration, Fact, Payload, Pid, ProcessId, Time, Wall};
 use std::hash::{DefaultHasher, Hash, Hasher};
 use std::rc::Rc;
 
@@ -102,7 +102,7 @@ pub(crate) struct Desk<'d> {
     /// Timers that it set.
     pub set: Vec<Timer>,
     /// What it reported.
-    pub marks: Vec<Mark>,
+    pub facts: Vec<Fact>,
 }
 
 impl Host for Desk<'_> {
@@ -139,8 +139,8 @@ impl Host for Desk<'_> {
     fn storage(&mut self) -> &mut dyn Storage {
         self.disk
     }
-    fn mark(&mut self, mark: Mark) {
-        self.marks.push(mark);
+    fn mark(&mut self, fact: Fact) {
+        self.facts.push(fact);
     }
     fn choose(&mut self, _: &'static str) -> bool {
         false

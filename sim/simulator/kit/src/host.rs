@@ -4,7 +4,7 @@ use crate::FakeDisk;
 use contract::disk::Storage;
 use contract::host::{Host, Identity, Liveness};
 use contract::timer::Alarm;
-use contract::{Duration, Mark, Message, Payload, Pid, ProcessId, Time, Wall};
+use contract::{Duration, Fact, Message, Payload, Pid, ProcessId, Time, Wall};
 
 /// Keeps what its process does. Messages and facts use up [`FakeDisk::fuel`] as disk calls do, so a process can be cut off
 /// after any effect.
@@ -21,7 +21,7 @@ pub struct FakeHost {
     /// Messages that no test has taken yet.
     pub sent: Vec<(ProcessId, Box<dyn Payload>)>,
     /// All facts.
-    pub marks: Vec<Mark>,
+    pub facts: Vec<Fact>,
     /// Alarms that have not rung, with those of timers that were replaced or cancelled.
     pub alarms: Vec<(Time, Alarm)>,
     /// Lower values for the constants that the process reads through `limit!`, by their names.
@@ -37,7 +37,7 @@ impl FakeHost {
 
     /// How many facts of that kind there are.
     pub fn count(&self, kind: &str) -> usize {
-        self.marks.iter().filter(|mark| mark.kind == kind).count()
+        self.facts.iter().filter(|fact| fact.kind == kind).count()
     }
 
     /// Moves the clock to the next alarm and returns that. If none is due by `end`, moves it there.
@@ -93,9 +93,9 @@ impl Host for FakeHost {
     fn storage(&mut self) -> &mut dyn Storage {
         &mut self.disk
     }
-    fn mark(&mut self, mark: Mark) {
+    fn mark(&mut self, fact: Fact) {
         if self.has_fuel() {
-            self.marks.push(mark);
+            self.facts.push(fact);
         }
     }
     fn choose(&mut self, _: &'static str) -> bool {

@@ -41,7 +41,7 @@ pub struct Run {
     /// The oracles that judge it.
     pub panel: Panel,
     /// All facts so far.
-    pub marks: Vec<Observed>,
+    pub facts: Vec<Observed>,
 }
 
 impl Rig {
@@ -71,7 +71,7 @@ impl Rig {
             settings.disk.sync = Span::millis(1, 20);
         }
         let world = World::new(Arc::new(plan), &settings, seed);
-        Run { world, panel: Panel::new(&self.judges), marks: Vec::new() }
+        Run { world, panel: Panel::new(&self.judges), facts: Vec::new() }
     }
 
     /// The knobs and the fault kinds of a seed. Each kind occurs in one of three seeds; limits are small or usual.
@@ -104,7 +104,7 @@ impl Rig {
                 Ok(false) => panic!("seed {seed} with {:?} does not converge: {}", self.swarm(seed), run.explain()),
                 Err(violation) => panic!("seed {seed} with {:?}: {violation}", self.swarm(seed)),
             }
-            for seen in &run.marks {
+            for seen in &run.facts {
                 assert!(!never.contains(&&*seen.mark.kind), "seed {seed}, event {}: {}", seen.event, seen.mark);
                 *coverage.entry(seen.mark.kind.to_string()).or_default() += 1;
             }
@@ -120,7 +120,7 @@ impl Rig {
             let mut run = self.start(seed, &knobs, &kinds, &[]);
             // A violation fails the test, as it should.
             run.run(20, false).unwrap();
-            (run.world.fingerprint(), run.marks)
+            (run.world.fingerprint(), run.facts)
         };
         assert_eq!(run(), run());
     }
@@ -151,9 +151,9 @@ impl Run {
         while self.world.now().0 < end {
             self.world.run_until(Time(self.world.now().0 + SECOND / 4));
             let mut new = Vec::new();
-            self.world.take_marks(&mut new);
+            self.world.take_facts(&mut new);
             let verdict = self.panel.observe_all(&new);
-            self.marks.append(&mut new);
+            self.facts.append(&mut new);
             verdict?;
             if awaits_rest && self.is_at_rest()? {
                 return Ok(true);

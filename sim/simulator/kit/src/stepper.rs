@@ -8,7 +8,7 @@ use crate::event::{Desk, Event, Timer};
 use crate::process_table::{Entry, ProcessTable};
 use contract::cell::Cell;
 use contract::plan::{Plan, RoleKind};
-use contract::{Duration, Mark, Message, NodeId, Observed, Payload, ProcessId, Time, mark};
+use contract::{Duration, Fact, Message, NodeId, Observed, Payload, ProcessId, Time, mark};
 use oracles::{OracleKind, Panel, Violation};
 use std::collections::{BTreeSet, VecDeque};
 use std::rc::Rc;
@@ -30,7 +30,7 @@ pub struct Stepper {
     queue: VecDeque<Event>,
     timers: BTreeSet<Timer>,
     panel: Panel,
-    marks: Vec<Observed>,
+    facts: Vec<Observed>,
 }
 
 #[derive(Clone, Default)]
@@ -64,7 +64,7 @@ impl Stepper {
             queue: (0..plan.processes.len() as u32).map(|process| Event::Boot(ProcessId(process))).collect(),
             timers: BTreeSet::new(),
             panel: Panel::new(oracles),
-            marks: Vec::new(),
+            facts: Vec::new(),
             plan: Rc::new(plan),
         }
     }
@@ -142,7 +142,7 @@ impl Stepper {
 
     /// All facts so far.
     pub fn marks(&self) -> &[Observed] {
-        &self.marks
+        &self.facts
     }
 
     /// Runs until the workloads are done and no oracle waits, then checks what must hold at rest.
@@ -205,7 +205,7 @@ impl Stepper {
             let process = &mut self.processes[me.0 as usize];
             process.incarnation += 1;
             process.is_done = false;
-            self.observe(me, Mark::new("system.boot"))?;
+            self.observe(me, Fact::new("system.boot"))?;
         } else if self.processes[me.0 as usize].cell.is_none() {
             return Ok(());
         }
@@ -217,13 +217,13 @@ impl Stepper {
         let Process { cell, draws, .. } = &mut self.processes[me.0 as usize];
         let disk = &mut self.disks[node];
         let mut desk =
-            Desk { me, now: self.now, draws, table, disk, sent: Vec::new(), set: Vec::new(), marks: Vec::new() };
+            Desk { me, now: self.now, draws, table, disk, sent: Vec::new(), set: Vec::new(), facts: Vec::new() };
         *cell = event.happen(&self.plan, cell.take(), &mut desk).map(Rc::from);
         let has_halted = cell.is_none();
-        let Desk { sent, set, marks, .. } = desk;
+        let Desk { sent, set, facts, .. } = desk;
         self.queue.extend(sent.into_iter().map(|(_, message)| message));
         self.timers.extend(set);
-        marks.into_iter().try_for_each(|mark| self.observe(me, mark))?;
+        facts.into_iter().try_for_each(|fact| self.observe(me, fact))?;
         if has_halted { self.restart(me, "halt") } else { Ok(()) }
     }
 
@@ -244,12 +244,12 @@ impl Stepper {
         self.observe(process, mark!("system.exit", reason = reason))
     }
 
-    fn observe(&mut self, process: ProcessId, mark: Mark) -> Result<(), Violation> {
+    fn observe(&mut self, process: ProcessId, fact: Fact) -> Result<(), Violation> {
         let state = &mut self.processes[process.0 as usize];
-        state.is_done |= mark.kind == "workload.done";
-        let seen = Observed { at: self.now, process, incarnation: state.incarnation, event: 0, mark };
+        state.is_done |= fact.kind == "workload.done";
+        let seen = Observed { at: self.now, process, incarnation: state.incarnation, event: 0, mark: fact };
         let judged = self.panel.observe(&seen);
-        self.marks.push(seen);
+        self.facts.push(seen);
         judged
     }
 

@@ -14,8 +14,8 @@
 
 use component::meaning::meaning_by_name;
 use component::oracle::{DynOracle, OracleKind, Violation};
-use contract::mark::Meaning;
-use contract::{Mark, Observed, Time};
+use contract::fact::Meaning;
+use contract::{Fact, Observed, Time};
 
 const FAULTS_KNOWN: &str = "system.faults_known";
 const FAULT: &str = "system.fault";
@@ -144,10 +144,10 @@ pub fn kind() -> OracleKind {
 }
 
 /// The harm that the reported event can do; `None` if the fact reports no cause.
-fn harm_of(mark: &Mark) -> Option<Harm> {
-    match &*mark.kind {
-        FAULT if mark.flag("damages") == Some(true) => Some(Harm::Damages),
-        FAULT if mark.flag("tears") == Some(true) => Some(Harm::Tears),
+fn harm_of(fact: &Fact) -> Option<Harm> {
+    match &*fact.kind {
+        FAULT if fact.flag("damages") == Some(true) => Some(Harm::Damages),
+        FAULT if fact.flag("tears") == Some(true) => Some(Harm::Tears),
         FAULT => Some(Harm::Disturbs),
         "system.exit" | "actor.ended" => Some(Harm::Tears),
         kind => {

@@ -76,7 +76,7 @@ impl Oracle for BoundedGrowth {
     fn see(&mut self, fact: Fact, seen: &Observed) -> Result<(), Violation> {
         let name = match fact {
             Fact::Limited { limit, rest: Some(rest), .. } if rest > limit => {
-                return Err(Self::invalid_mark(seen, "`rest` is above `limit`"));
+                return Err(Self::invalid_fact(seen, "`rest` is above `limit`"));
             }
             Fact::Limited { name, limit, rest } => {
                 self.limits.insert(name.clone(), Limit { most: limit, rest, event: seen.event });

@@ -96,7 +96,7 @@ impl Counter {
             }
             (Request::Sum { acked, additions }, Outcome::Ok) => {
                 let value = if *output == Value::List(Vec::new()) { Some(0) } else { integer(output) };
-                let value = value.ok_or_else(|| Self::invalid_mark(seen, "the output of a sum is an integer"))?;
+                let value = value.ok_or_else(|| Self::invalid_fact(seen, "the output of a sum is an integer"))?;
                 let read = Read { value, acked, attempted: tally.attempted, events: [operation.event, seen.event] };
                 tally.additions.read(additions, seen.at);
                 read.check(&key)?;
@@ -149,7 +149,7 @@ impl Oracle for Counter {
     fn see(&mut self, fact: History, seen: &Observed) -> Result<(), Violation> {
         match fact {
             History::Invoke { id, action, input } => {
-                let request = self.invoke(&action, input).map_err(|why| Self::invalid_mark(seen, why))?;
+                let request = self.invoke(&action, input).map_err(|why| Self::invalid_fact(seen, why))?;
                 self.operations.invoke(Self::NAME, id, request, seen)
             }
             History::Complete { id, outcome, output } => self.complete(id, outcome, &output, seen),

@@ -124,7 +124,7 @@ impl Oracle for Durability {
                 self.logs.entry(log.clone()).or_default().acked(&log, index, &digest, seen)
             }
             Fact::Read { from, until: Some(until), .. } if until < from => {
-                Err(Self::invalid_mark(seen, "`until` is below `from`"))
+                Err(Self::invalid_fact(seen, "`until` is below `from`"))
             }
             Fact::Read { log, from, until, since, digests } => {
                 let asked = from..until.unwrap_or(u64::MAX);

@@ -31,7 +31,7 @@ pub enum EdnError {
     /// The line could not be written: try again.
     Io(io::Error),
     /// The history is malformed.
-    Marks(Violation),
+    Facts(Violation),
 }
 
 /// Writes the client operations in `facts`; skips everything else.
@@ -225,7 +225,7 @@ impl From<io::Error> for EdnError {
 
 impl From<Violation> for EdnError {
     fn from(violation: Violation) -> Self {
-        EdnError::Marks(violation)
+        EdnError::Facts(violation)
     }
 }
 
@@ -233,7 +233,7 @@ impl fmt::Display for EdnError {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             EdnError::Io(error) => write!(f, "{error}"),
-            EdnError::Marks(violation) => write!(f, "{violation}"),
+            EdnError::Facts(violation) => write!(f, "{violation}"),
         }
     }
 }
@@ -242,7 +242,7 @@ impl std::error::Error for EdnError {
     fn source(&self) -> Option<&(dyn std::error::Error + 'static)> {
         match self {
             EdnError::Io(error) => Some(error),
-            EdnError::Marks(violation) => Some(violation),
+            EdnError::Facts(violation) => Some(violation),
         }
     }
 }

@@ -25,7 +25,7 @@ pub enum LogReason {
     /// The line could not be read or written: try again.
     Io(io::Error),
     /// The line is not a fact: something else writes to this log.
-    NotAMark(serde_json::Error),
+    NotAFact(serde_json::Error),
     /// The line has more than [`LINE_MAX`] bytes: this is no log of facts.
     TooLong,
     /// The line is earlier than the one before it: the log was merged wrongly.
@@ -71,7 +71,7 @@ pub fn read_log(mut from: impl BufRead) -> Result<Vec<Observed>, LogError> {
                 all.push(seen);
             }
             Err(_) if !ended => break,
-            Err(failure) => return Err(error(LogReason::NotAMark(failure))),
+            Err(failure) => return Err(error(LogReason::NotAFact(failure))),
         }
     }
     Ok(all)
@@ -98,7 +98,7 @@ impl fmt::Display for LogError {
         write!(f, "line {}: ", self.line)?;
         match &self.reason {
             LogReason::Io(error) => write!(f, "{error}"),
-            LogReason::NotAMark(error) => write!(f, "not a fact: {error}"),
+            LogReason::NotAFact(error) => write!(f, "not a fact: {error}"),
             LogReason::TooLong => write!(f, "longer than {LINE_MAX} bytes"),
             LogReason::Backwards { after, at } => write!(f, "its time {at} is before that of the line above, {after}"),
         }
@@ -109,7 +109,7 @@ impl std::error::Error for LogError {
     fn source(&self) -> Option<&(dyn std::error::Error + 'static)> {
         match &self.reason {
             LogReason::Io(error) => Some(error),
-            LogReason::NotAMark(error) => Some(error),
+            LogReason::NotAFact(error) => Some(error),
             LogReason::TooLong | LogReason::Backwards { .. } => None,
         }
     }

@@ -134,7 +134,7 @@ impl Oracle for MutualExclusion {
             Fact::Released { lock, holder, token } => {
                 let lock = self.locks.get_mut(&lock);
                 let own = lock.filter(|lock| lock.grants.get(&token).is_some_and(|grant| grant.holder == holder));
-                let never = || Self::invalid_mark(seen, "this holder never acquired it by this token");
+                let never = || Self::invalid_fact(seen, "this holder never acquired it by this token");
                 own.ok_or_else(never)?.held.remove(&token);
                 Ok(())
             }

@@ -1,7 +1,7 @@
 //! A set of oracles that check one run together.
 
 use component::oracle::{DynOracle, OracleKind, Report, Violation};
-use contract::{Mark, Observed, ProcessId, Time, Value};
+use contract::{Fact, Observed, ProcessId, Time, Value};
 use std::fmt;
 
 /// The kind of the fact with which the simulator tells oracles that all faults have ended.
@@ -140,7 +140,7 @@ pub fn announce_healing(panel: &mut Panel, at: Time) -> Result<(), Violation> {
 
 /// The fact that all faults have ended.
 pub fn healing(at: Time) -> Observed {
-    Observed { at, process: ProcessId(u32::MAX), incarnation: 0, event: 0, mark: Mark::new(HEALED) }
+    Observed { at, process: ProcessId(u32::MAX), incarnation: 0, event: 0, mark: Fact::new(HEALED) }
 }
 
 /// Each oracle's count of promises, in the order of [`Panel::names`].

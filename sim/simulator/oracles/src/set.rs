@@ -85,7 +85,7 @@ impl Set {
             }
             (Request::Members { due, inserts }, Outcome::Ok) => {
                 let Value::List(members) = output else {
-                    return Err(Self::invalid_mark(seen, "the output of `members` is a list"));
+                    return Err(Self::invalid_fact(seen, "the output of `members` is a list"));
                 };
                 contents.inserts.read(inserts, seen.at);
                 contents.check_read(&key, members, due, seen.event)?;
@@ -144,7 +144,7 @@ impl Oracle for Set {
     fn see(&mut self, fact: History, seen: &Observed) -> Result<(), Violation> {
         match fact {
             History::Invoke { id, action, input } => {
-                let request = self.invoke(&action, input).map_err(|why| Self::invalid_mark(seen, why))?;
+                let request = self.invoke(&action, input).map_err(|why| Self::invalid_fact(seen, why))?;
                 self.operations.invoke(Self::NAME, id, request, seen)
             }
             History::Complete { id, outcome, output } => self.complete(id, outcome, &output, seen),

@@ -4,7 +4,7 @@
 
 use crate::{Panel, Violation};
 use contract::history::{COMPLETE, INVOKE, Outcome};
-use contract::{Mark, ProcessId, Value};
+use contract::{Fact, ProcessId, Value};
 use std::collections::BTreeSet;
 use std::fmt;
 
@@ -39,15 +39,15 @@ pub struct Preparation {
 impl Preparation {
     /// Follows a history. Returns whether this fact invokes an operation that names no data, before any known one, and
     /// before its client's first success.
-    pub fn see(&mut self, mark: &Mark, client: ProcessId) -> bool {
+    pub fn see(&mut self, fact: &Fact, client: ProcessId) -> bool {
         if self.is_over {
             return false;
-        } else if mark.kind == COMPLETE && mark.text("outcome") == Some(Outcome::Ok.word()) {
+        } else if fact.kind == COMPLETE && fact.text("outcome") == Some(Outcome::Ok.word()) {
             self.served.insert(client);
         }
-        let Some(action) = mark.text("action").filter(|_| mark.kind == INVOKE) else { return false };
+        let Some(action) = fact.text("action").filter(|_| fact.kind == INVOKE) else { return false };
         self.is_over = is_known(action);
-        let has_input = mark.get("input").is_some_and(|input| !matches!(input, Value::List(list) if list.is_empty()));
+        let has_input = fact.get("input").is_some_and(|input| !matches!(input, Value::List(list) if list.is_empty()));
         !self.is_over && !has_input && !self.served.contains(&client)
     }
 }

@@ -5,7 +5,7 @@
 
 use crate::import::assertion::PLAIN_KINDS;
 use crate::{Assertion, Facts, Panel, Violation, assertions};
-use contract::{Mark, Observed};
+use contract::{Fact, Observed};
 
 /// The kinds that programs report to the general oracles, each with the fields that identify it.
 const KINDS: &[(&str, &[&str])] = &[
@@ -60,23 +60,23 @@ pub fn check_spelling(panel: &Panel, seen: &Observed) -> Result<(), Violation> {
             && !panel.reacts_to(seen)
         {
             let why = format!("no oracle reads this kind; did you mean `{kind}`?");
-            return Err(Violation::invalid_mark(panel.names()[reader], seen, &why));
+            return Err(Violation::invalid_fact(panel.names()[reader], seen, &why));
         }
     }
     let is_unknown = is_meant_as_assertion(&seen.mark) && !Assertion::may_have_kind(written);
     if is_unknown && panel.declared_readers(written).is_empty() && !panel.reacts_to(seen) {
         let why = format!("no assertion has this kind; write a plain fact of one of {}", PLAIN_KINDS.join(", "));
-        return Err(Violation::invalid_mark(assertions().name, seen, &why));
+        return Err(Violation::invalid_fact(assertions().name, seen, &why));
     }
     Ok(())
 }
 
 /// Whether a fact is an assertion, or has the kind or the fields of one.
-pub fn is_meant_as_assertion(mark: &Mark) -> bool {
-    let kind = mark.kind.to_ascii_lowercase();
+pub fn is_meant_as_assertion(fact: &Fact) -> bool {
+    let kind = fact.kind.to_ascii_lowercase();
     let family = kind.split(['.', '_', '-']).next().unwrap_or_default();
     let is_similar = family.starts_with("assert") || is_typo(family, "assert") || ASSERTING.contains(&family);
-    let has_fields = mark.get("message").is_some() && (mark.get("condition").is_some() || kind == "unreachable");
+    let has_fields = fact.get("message").is_some() && (fact.get("condition").is_some() || kind == "unreachable");
     family == "assert" || is_similar && has_fields
 }
 

@@ -109,7 +109,7 @@ impl Oracle for Supervision {
             }
             Fact::Watched { path, watcher, .. } => {
                 let running =
-                    family.running.get(&watcher).ok_or_else(|| Self::invalid_mark(seen, "the watcher does not run"))?;
+                    family.running.get(&watcher).ok_or_else(|| Self::invalid_fact(seen, "the watcher does not run"))?;
                 family.watchers.entry(path).or_default().insert(watcher, running.number);
             }
             Fact::Decided { path, decision, now, times, within } if decision.starts_with("restart") => {
@@ -117,7 +117,7 @@ impl Oracle for Supervision {
                 let supervisor = family
                     .running
                     .get_mut(parent)
-                    .ok_or_else(|| Self::invalid_mark(seen, "the supervisor does not run"))?;
+                    .ok_or_else(|| Self::invalid_fact(seen, "the supervisor does not run"))?;
                 supervisor.restarts.retain(|at| now.saturating_sub(*at) < within);
                 supervisor.restarts.push(now);
                 if supervisor.restarts.len() as u64 > times {

@@ -150,7 +150,7 @@ fn first_said(run: &Run, evidence: &[usize]) -> Vec<usize> {
     let facts = |event: &usize| {
         run.events[*event].effects.iter().filter_map(|effect| match &effect.deed {
             // The text of a fact without fields is only its kind.
-            Deed::Mark { kind, text } if text != kind && !effect.taken_back => Some(&**text),
+            Deed::Fact { kind, text } if text != kind && !effect.taken_back => Some(&**text),
             _ => None,
         })
     };

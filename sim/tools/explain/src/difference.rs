@@ -182,7 +182,7 @@ fn same_effect(one: &Effect, two: &Effect) -> bool {
             (a.until, &a.operation, &a.target, a.outcome, a.missing)
                 == (b.until, &b.operation, &b.target, b.outcome, b.missing)
         }
-        (Deed::Mark { text: a, .. }, Deed::Mark { text: b, .. }) => a == b,
+        (Deed::Fact { text: a, .. }, Deed::Fact { text: b, .. }) => a == b,
         _ => false,
     };
     same_deed && one.at == two.at && one.taken_back == two.taken_back
@@ -192,7 +192,7 @@ fn part_of(effect: Option<&Effect>) -> &'static str {
     match effect.map(|effect| &effect.deed) {
         Some(Deed::Disk(_)) => "disk call",
         Some(Deed::Send { .. }) => "message sent",
-        Some(Deed::Mark { .. }) => "fact stated",
+        Some(Deed::Fact { .. }) => "fact stated",
         None => "what the handler did",
     }
 }

@@ -203,7 +203,7 @@ pub enum Deed {
     /// Made a disk call.
     Disk(DiskCall),
     /// Stated a fact.
-    Mark {
+    Fact {
         /// The fact's kind.
         kind: String,
         /// The fact as text, with its fields.
@@ -344,7 +344,7 @@ impl Deed {
         match self {
             Deed::Send { to, kind, .. } => format!("send {} to {}", run.kinds[*kind], run.process_name(*to)),
             Deed::Disk(call) => call.to_string(),
-            Deed::Mark { text, .. } => text.clone(),
+            Deed::Fact { text, .. } => text.clone(),
         }
     }
 }

@@ -300,7 +300,7 @@ fn shown_event<'a>(run: &'a Run, slice: Option<&Slice>, index: usize, caption: O
 fn shown_effect<'a>(run: &Run, effect: &'a Effect, caption: Option<&'a String>) -> ShownEffect<'a> {
     let (w, k, e) = match &effect.deed {
         Deed::Send { fate, .. } => ("send", None, *fate),
-        Deed::Mark { kind, .. } => ("mark", Some(&**kind), None),
+        Deed::Fact { kind, .. } => ("mark", Some(&**kind), None),
         Deed::Disk(call) if call.outcome == Err(DiskError::NotFound) => ("read", Some(call.operation.name()), None),
         Deed::Disk(call) if call.outcome.is_err() => ("error", Some(call.operation.name()), None),
         Deed::Disk(call) if call.is_durable_point() => ("sync", Some(call.operation.name()), None),

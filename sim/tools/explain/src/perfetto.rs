@@ -126,7 +126,7 @@ fn effects(run: &Run, event: &Event, track: Track, out: &mut Vec<Value>) {
                     "ts": micros(effect.at), "dur": lasts, "args": {"call": words}}),
                 );
             }
-            Deed::Mark { kind, .. } => out.push(track.instant("mark", kind, effect.at, &json!({"mark": words}))),
+            Deed::Fact { kind, .. } => out.push(track.instant("mark", kind, effect.at, &json!({"mark": words}))),
             Deed::Send { kind, fate, .. } => {
                 let end = fate.map(|fate| &run.events[fate]).filter(|end| end.what == What::Deliver);
                 let Some((end, receiver)) = end.and_then(|end| Some((end, end.process?))) else { continue };

@@ -134,9 +134,9 @@ impl Taken {
                 (at.0, at.0, Deed::Send { to, kind, fate: None, identity: *identity, met: Vec::new() }, origin)
             }
             Note::Disk(call) => (call.at.0, call.until.0, Deed::Disk(call.clone()), &call.origin),
-            Note::Mark { at, mark, origin } => {
-                let text = shortened(&mark.to_string());
-                (at.0, at.0, Deed::Mark { kind: mark.kind.to_string(), text }, origin)
+            Note::Fact { at, fact, origin } => {
+                let text = shortened(&fact.to_string());
+                (at.0, at.0, Deed::Fact { kind: fact.kind.to_string(), text }, origin)
             }
             _ => {
                 if let Some(sentence) = note.sentence() {

@@ -106,7 +106,7 @@ fn telling(run: &Run, event: usize) -> Option<(usize, usize)> {
     let named = names(&facts);
     let weight = |effect: &Effect| match &effect.deed {
         // The host states when a process starts or ends, and a bare number tells little because other things share it.
-        Deed::Mark { kind, text } => {
+        Deed::Fact { kind, text } => {
             let stated = if kind.starts_with("system.") { 1 } else { 2 };
             let weight = |name: &&str| if name.parse::<f64>().is_ok() { 1 } else { 10 };
             stated + names(text).intersection(&named).map(weight).sum::<u32>()

@@ -88,7 +88,7 @@ pub fn oracles_named(registry: &Registry, names: &[String]) -> Result<Vec<Oracle
 
 struct Judgement {
     panel: Panel,
-    marks: usize,
+    facts: usize,
     /// The violation's events are lines of the file.
     violation: Option<Violation>,
     /// The operations that no oracle knows, and the violation that they may have caused.
@@ -135,7 +135,7 @@ impl Judgement {
         let (mut tested, mut warnings) = Tested::of_history(&panel);
         tested.follow_goals(&facts);
         warnings.extend(tested.sweep_findings().1.into_iter().chain(outstanding(&panel)));
-        Ok(Judgement { panel, marks: facts.len(), violation, unknown, tested, warnings })
+        Ok(Judgement { panel, facts: facts.len(), violation, unknown, tested, warnings })
     }
 
     /// The reasons why the absence of a violation proves too little.
@@ -180,7 +180,7 @@ impl Judgement {
             );
         }
         let counts: Vec<String> = self.panel.judged().iter().map(|(name, count)| format!("{name} {count}")).collect();
-        let summary = format!("no violation in {} facts; facts judged: {}", self.marks, counts.join(", "));
+        let summary = format!("no violation in {} facts; facts judged: {}", self.facts, counts.join(", "));
         let warnings = self.warnings.iter().map(|warning| format!("warning: {warning}"));
         let summary = Vec::from_iter([summary].into_iter().chain(self.tested.lines()).chain(warnings)).join("\n  ");
         match &self.doubts()[..] {
@@ -192,7 +192,7 @@ impl Judgement {
     fn to_json(&self) -> String {
         let violation = self.violation.as_ref();
         let verdict = json!({
-            "marks": self.marks,
+            "marks": self.facts,
             "judged": BTreeMap::from_iter(self.panel.judged()),
             "undecided": BTreeMap::from_iter(self.panel.undecided()),
             "tested": self.tested.to_json(),

@@ -71,7 +71,7 @@ pub struct RealReport {
     /// Whether [`Judge::converged`] held in time after healing.
     pub converged: bool,
     /// All facts, in order, with their times since the start.
-    pub marks: Vec<Observed>,
+    pub facts: Vec<Observed>,
 }
 
 /// The inputs that a real node has recorded, and how to show their replay.

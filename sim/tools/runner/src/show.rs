@@ -2,8 +2,8 @@
 
 use crate::console::{Console, Tone};
 use contract::Time;
+use contract::fact::Name;
 use contract::knobs::{Knob, Knobs};
-use contract::mark::Name;
 use contract::time::nanos;
 use explain::determinism;
 use kernel::{FaultCount, FaultKind, FaultSpec, TraceLine};
@@ -178,8 +178,8 @@ pub fn counts(
 ) {
     fault_tables(console, faults, coverage);
     if !coverage.is_empty() {
-        let marks: Vec<String> = coverage.iter().map(|(kind, count)| format!("{kind} {count}")).collect();
-        console.say(format!("facts {}", marks.join(", ")));
+        let facts: Vec<String> = coverage.iter().map(|(kind, count)| format!("{kind} {count}")).collect();
+        console.say(format!("facts {}", facts.join(", ")));
     }
 }
 

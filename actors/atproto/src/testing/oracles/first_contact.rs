@@ -7,7 +7,7 @@ use crate::fact::Fact;
 use crate::testing::server::address;
 use component::oracle::{Promises, Violation};
 use component::{Facts, Oracle, Unreadable};
-use contract::{Mark, Observed};
+use contract::Observed;
 use std::collections::BTreeMap;
 
 component::facts! {
@@ -26,14 +26,14 @@ pub(crate) enum AnyFact {
 }
 
 impl Facts for AnyFact {
-    fn into_mark(self) -> Mark {
+    fn into_fact(self) -> contract::Fact {
         match self {
-            AnyFact::Stream(fact) => fact.into_mark(),
-            AnyFact::Contact(contact) => contact.into_mark(),
+            AnyFact::Stream(fact) => fact.into_fact(),
+            AnyFact::Contact(contact) => contact.into_fact(),
         }
     }
 
-    fn read(mark: &Mark) -> Option<Result<Self, Unreadable>> {
+    fn read(mark: &contract::Fact) -> Option<Result<Self, Unreadable>> {
         let stream = Fact::read(mark).map(|fact| fact.map(AnyFact::Stream));
         stream.or_else(|| Some(Contact::read(mark)?.map(AnyFact::Contact)))
     }

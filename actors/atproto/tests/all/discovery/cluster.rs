@@ -37,7 +37,7 @@ fn a_quiet_crawler_finds_every_server_and_is_hardly_refused() {
     let mut run = rig().quiet(1);
     assert!(run.run(60, true).unwrap(), "{}", run.explain());
     run.panel.finish().unwrap();
-    assert!(run.marks.iter().all(|seen| seen.mark.kind != "directory.too_many"));
+    assert!(run.facts.iter().all(|seen| seen.mark.kind != "directory.too_many"));
 }
 
 #[test]
@@ -79,14 +79,14 @@ fn a_crawler_that_restarts_reads_everything_again_but_never_floods_the_directory
         world.heal();
         world.run_until(Time(360_000_000_000));
 
-        let mut marks = Vec::new();
-        world.take_marks(&mut marks);
-        let known = marks.iter().filter(|seen| seen.mark.kind == "mesh.known").map(|seen| seen.mark.get("servers"));
+        let mut facts = Vec::new();
+        world.take_facts(&mut facts);
+        let known = facts.iter().filter(|seen| seen.mark.kind == "mesh.known").map(|seen| seen.mark.get("servers"));
         let known: Vec<usize> =
             known.map(|list| if let Some(Value::List(all)) = list { all.len() } else { 0 }).collect();
         assert_eq!(known.last(), Some(&200));
         let starts = known.iter().filter(|servers| **servers == 0).count();
-        let refused = marks.iter().filter(|seen| seen.mark.kind == "directory.too_many").count();
+        let refused = facts.iter().filter(|seen| seen.mark.kind == "directory.too_many").count();
         assert!(starts > 2 && refused <= 4 * starts, "{refused} refused after {starts} starts");
     }
 }

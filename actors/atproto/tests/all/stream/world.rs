@@ -152,8 +152,8 @@ pub fn passed(number: usize, is_lenient: bool) -> Vec<u64> {
     let plan = Plan::build(&populations, &BTreeSet::new(), 0).unwrap();
     let mut world = World::new(Arc::new(plan), &Settings::default(), 1);
     world.run_until(Time(20_000_000_000));
-    let mut marks = Vec::new();
-    world.take_marks(&mut marks);
-    let got = marks.iter().filter(|seen| seen.mark.kind == "reader.got").map(|seen| seen.mark.get("message"));
+    let mut facts = Vec::new();
+    world.take_facts(&mut facts);
+    let got = facts.iter().filter(|seen| seen.mark.kind == "reader.got").map(|seen| seen.mark.get("message"));
     got.map(|message| if let Some(Value::Number(name)) = message { *name } else { panic!("{message:?}") }).collect()
 }

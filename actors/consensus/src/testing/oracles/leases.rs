@@ -125,7 +125,7 @@ impl Oracle for Leases {
             }
             Fact::Refused { .. } => return lease.refused(id, seen),
             Fact::Ended { why, .. } if why == "expired" || why == "revoked" => lease.ended(id, &why, seen)?,
-            Fact::Ended { .. } => return Err(Self::invalid_mark(seen, "`why` is neither `expired` nor `revoked`")),
+            Fact::Ended { .. } => return Err(Self::invalid_fact(seen, "`why` is neither `expired` nor `revoked`")),
         }
         lease.check(id)
     }

@@ -129,7 +129,7 @@ impl Oracle for Revisions {
                 let version = self.keys.get(&key).copied().unwrap_or_default();
                 self.open.insert(seen.process, Request { key, highest, restored, version, spans_restore: false });
             }
-            (_, None) => return Err(Self::invalid_mark(seen, "this client has no open request")),
+            (_, None) => return Err(Self::invalid_fact(seen, "this client has no open request")),
             (Fact::Written { value, revision }, Some(request)) => {
                 self.check_revision(revision, request.highest.saturating_add(1))?;
                 self.check_version(request, Version { modified: revision, value })?;

@@ -23,7 +23,7 @@ use crate::rcs::schema::election::{self, Standing};
 use crate::resource::Write;
 use component::{Ctx, Service, To};
 use contract::time::nanos;
-use contract::{Duration, Halt, Mark, Time, mark};
+use contract::{Duration, Fact, Halt, Time, mark};
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
@@ -364,8 +364,8 @@ impl Holder {
         format!("holder-{}.{:x}.{}", self.config.index, self.nonce, self.rounds)
     }
 
-    fn about(&self, mark: Mark, token: u64) -> Mark {
-        mark.with("lock", self.config.lock()).with("holder", self.name()).with("token", token)
+    fn about(&self, fact: Fact, token: u64) -> Fact {
+        fact.with("lock", self.config.lock()).with("holder", self.name()).with("token", token)
     }
 }
 

@@ -8,7 +8,7 @@ use crate::rcs::InvalidKind;
 use crate::rcs::client::{self, Client, Ended, Outcome};
 use crate::rcs::message::{Answer, Ask, Change, Keys, Range, Read, Refusal, Watch};
 use component::{Ctx, Service};
-use contract::{Duration, Halt, Mark, mark};
+use contract::{Duration, Fact, Halt, mark};
 use std::sync::Arc;
 
 component::config! {
@@ -162,7 +162,7 @@ impl Watcher {
         self.pause(ctx);
     }
 
-    fn about(&self, mark: Mark, revision: u64) -> Mark {
-        mark.with("watcher", self.name.as_str()).with("revision", revision)
+    fn about(&self, fact: Fact, revision: u64) -> Fact {
+        fact.with("watcher", self.name.as_str()).with("revision", revision)
     }
 }

@@ -62,7 +62,7 @@ pub struct Net {
     /// The results of reads: the index, or `None` if the read was lost.
     pub reads: BTreeMap<u64, Option<u64>>,
     /// How often each fact was seen.
-    pub marks: BTreeMap<String, u64>,
+    pub facts: BTreeMap<String, u64>,
     /// The transcript, one line per event.
     pub story: Vec<String>,
     /// Whether to write the transcript.
@@ -121,7 +121,7 @@ impl Net {
             cut: BTreeSet::new(),
             oracle: Oracle::default(),
             reads: BTreeMap::new(),
-            marks: BTreeMap::new(),
+            facts: BTreeMap::new(),
             story: Vec::new(),
             telling: false,
             tuning,
@@ -218,7 +218,7 @@ impl Net {
                     self.oracle.leads(id, term, last);
                 }
             }
-            Effect::Mark(mark) => *self.marks.entry(mark.kind.into_owned()).or_default() += 1,
+            Effect::Fact(fact) => *self.facts.entry(fact.kind.into_owned()).or_default() += 1,
         }
     }
 
@@ -464,7 +464,7 @@ impl Net {
 
     /// How often a fact was seen.
     pub fn marked(&self, kind: &str) -> u64 {
-        self.marks.get(kind).copied().unwrap_or(0)
+        self.facts.get(kind).copied().unwrap_or(0)
     }
 
     /// Asserts that no property was violated.

@@ -270,14 +270,14 @@ fn numbers() -> std::ops::Range<u64> {
 
 #[test]
 fn random_schedules_break_nothing_and_converge() {
-    let mut marks = std::collections::BTreeMap::new();
+    let mut facts = std::collections::BTreeMap::new();
     for number in numbers() {
         let run = std::panic::catch_unwind(|| run_schedule(number, Planted::default()));
         let Ok(net) = run else { panic!("schedule {number} panicked: STORMPROOF_STORMS={number}..{}", number + 1) };
         assert!(net.oracle.broken.is_empty(), "schedule {number}: {:#?}", net.oracle.broken);
-        for (mark, count) in net.marks {
-            *marks.entry(mark).or_insert(0) += count;
+        for (fact, count) in net.facts {
+            *facts.entry(fact).or_insert(0) += count;
         }
     }
-    println!("{marks:#?}");
+    println!("{facts:#?}");
 }

@@ -63,7 +63,7 @@ pub fn packet(from: usize, to: usize, term: u64, body: &Body) -> String {
 /// What a machine does besides sending.
 pub fn effect(n: usize, effect: &Effect) -> Option<String> {
     let said = match effect {
-        Effect::Send { .. } | Effect::Mark(_) => return None,
+        Effect::Send { .. } | Effect::Fact(_) => return None,
         Effect::Commit(entries) => format!("applies {}", entries.iter().map(entry).collect::<Vec<_>>().join(", ")),
         Effect::Install(snapshot) => format!("becomes snapshot {}", at(snapshot.meta.at)),
         Effect::ReadAt { context, index } => format!("may answer read {context} from {index}"),

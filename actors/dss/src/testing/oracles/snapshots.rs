@@ -93,7 +93,7 @@ impl Snapshots {
         let records = self.territories.entry(territory.to_owned()).or_default();
         let is_fallback = records.fallback().is_some_and(|(fallback, _)| fallback == snapshot);
         let Some(record) = records.all.remove(snapshot) else {
-            return Err(Self::invalid_mark(seen, "there was no such record"));
+            return Err(Self::invalid_fact(seen, "there was no such record"));
         };
         if record.state != State::Committed && !is_fallback {
             return Ok(());

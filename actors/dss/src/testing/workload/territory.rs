@@ -52,8 +52,8 @@ impl Territory {
     /// States the digest of the state, for the oracle `fold`.
     pub fn tell<S: Service>(&self, loaded: bool, ctx: &mut Ctx<'_, S>) {
         let digest = self.weights.iter().fold(self.weights.len() as u64, |digest, weight| mix(digest ^ weight));
-        let mark = if loaded { mark!("fold.loaded") } else { mark!("fold.applied") };
-        ctx.mark(mark.with("machine", self.name.as_str()).with("lsn", self.lsn).with("digest", digest));
+        let fact = if loaded { mark!("fold.loaded") } else { mark!("fold.applied") };
+        ctx.mark(fact.with("machine", self.name.as_str()).with("lsn", self.lsn).with("digest", digest));
     }
 }
 

@@ -4,7 +4,7 @@
 //! invariants under crashes and lost facts; this model is the specification in one page.
 
 use anyhow::{Result, bail};
-use contract::Mark;
+use contract::Fact;
 use std::collections::{BTreeMap, BTreeSet};
 
 /// The state that the facts so far describe.
@@ -20,25 +20,25 @@ impl Custody {
     ///
     /// # Errors
     /// The id of the invariant that the fact breaks, and how.
-    pub fn observe(&mut self, mark: &Mark) -> Result<()> {
-        let place = || mark.text("place").unwrap_or_default().to_owned();
-        match &*mark.kind {
-            "custody.stored" => self.places.entry(place()).or_default().extend(mark.numbers("ids")),
+    pub fn observe(&mut self, fact: &Fact) -> Result<()> {
+        let place = || fact.text("place").unwrap_or_default().to_owned();
+        match &*fact.kind {
+            "custody.stored" => self.places.entry(place()).or_default().extend(fact.numbers("ids")),
             // A later fact reports the content of an unread file.
-            "custody.found" if mark.number("unread").is_some() => {}
+            "custody.found" if fact.number("unread").is_some() => {}
             "custody.found" => {
-                self.places.insert(place(), mark.numbers("ids").into_iter().collect());
+                self.places.insert(place(), fact.numbers("ids").into_iter().collect());
             }
             "custody.moved" => {
-                self.moved(mark.text("from").unwrap_or_default(), mark.text("to").unwrap_or_default())?;
+                self.moved(fact.text("from").unwrap_or_default(), fact.text("to").unwrap_or_default())?;
             }
             "custody.removed" => self.removed(&place())?,
             "custody.recovered" => self.everything_somewhere("after a recovery")?,
             "custody.accepted" => {
-                self.accepted.extend(mark.number("id"));
+                self.accepted.extend(fact.number("id"));
                 self.everything_somewhere("when it was accepted")?;
             }
-            "edge.ledger_applied" => self.applied(mark.number("id").unwrap_or(0), mark.number("lsn").unwrap_or(0))?,
+            "edge.ledger_applied" => self.applied(fact.number("id").unwrap_or(0), fact.number("lsn").unwrap_or(0))?,
             _ => {}
         }
         Ok(())

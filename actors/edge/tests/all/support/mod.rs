@@ -119,8 +119,8 @@ impl Rig {
     /// Where its facts say that the records are.
     pub fn custody(&self) -> Custody {
         let mut custody = Custody::default();
-        for mark in &self.world.marks {
-            let _ = custody.observe(mark);
+        for fact in &self.world.facts {
+            let _ = custody.observe(fact);
         }
         custody
     }
@@ -128,6 +128,6 @@ impl Rig {
     /// The first invariant that its facts break.
     pub fn broken(&self) -> Option<String> {
         let mut custody = Custody::default();
-        self.world.marks.iter().find_map(|mark| custody.observe(mark).err()).map(|error| error.to_string())
+        self.world.facts.iter().find_map(|fact| custody.observe(fact).err()).map(|error| error.to_string())
     }
 }

@@ -136,7 +136,7 @@ impl Oracle for Copies {
                         bookie.records.extend(records(&has));
                         Ok(())
                     }
-                    None => Err(Self::invalid_mark(seen, "the bookie has not started on this disk")),
+                    None => Err(Self::invalid_fact(seen, "the bookie has not started on this disk")),
                 }
             }
             Fact::Dropped { start } => {

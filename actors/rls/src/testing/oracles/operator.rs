@@ -3,7 +3,7 @@
 use crate::message::LedgerId;
 use component::oracle::{Promises, Violation};
 use component::{Facts, Oracle, Unreadable};
-use contract::{Mark, Observed, ProcessId};
+use contract::{Fact, Observed, ProcessId};
 
 component::facts! {
     /// The events that an oracle needs besides its own facts.
@@ -63,14 +63,14 @@ pub enum Either<F> {
 }
 
 impl<F: Facts> Facts for Either<F> {
-    fn into_mark(self) -> Mark {
+    fn into_fact(self) -> Fact {
         match self {
-            Either::Own(fact) => fact.into_mark(),
-            Either::Event(event) => event.into_mark(),
+            Either::Own(fact) => fact.into_fact(),
+            Either::Event(event) => event.into_fact(),
         }
     }
 
-    fn read(mark: &Mark) -> Option<Result<Self, Unreadable>> {
+    fn read(mark: &Fact) -> Option<Result<Self, Unreadable>> {
         let own = F::read(mark).map(|fact| fact.map(Either::Own));
         own.or_else(|| Some(Event::read(mark)?.map(Either::Event)))
     }

@@ -243,7 +243,7 @@ impl TerritoryLog {
     fn shown(&mut self, log: u32, lsn: u64, seen: &Observed) -> Result<(), Violation> {
         let Some(Reader { next, event, .. }) = self.readers.get_mut(&seen.process).filter(|reader| reader.log == log)
         else {
-            return Err(Self::invalid_mark(seen, "the reader has not started"));
+            return Err(Self::invalid_fact(seen, "the reader has not started"));
         };
         let expected = *next;
         let before = *event;
@@ -304,7 +304,7 @@ impl Oracle for TerritoryLog {
             }
             Fact::Skipped { log, start, holds } => {
                 let Some(Reader { next, event, .. }) = self.readers.get_mut(&seen.process) else {
-                    return Err(Self::invalid_mark(seen, "the reader has not started"));
+                    return Err(Self::invalid_fact(seen, "the reader has not started"));
                 };
                 let lacks = *next;
                 let before = std::mem::replace(event, seen.event);

@@ -74,7 +74,7 @@ host::gateway! {
         /// From its own thread.
         Done(Done) => tell,
     }
-    at boot Fact::Began {}.into_mark();
+    at boot Fact::Began {}.into_fact();
 }
 
 /// Passes on what the thread has done.
@@ -82,16 +82,16 @@ fn tell(_: &mut Gateway, done: Done, ctx: &mut Context<'_, Gateway>) -> Result<(
     match done {
         Done::Found(keys) => {
             for key in keys {
-                ctx.mark(Fact::Stored { key }.into_mark());
+                ctx.mark(Fact::Stored { key }.into_fact());
             }
         }
         Done::Failed(error) => ctx.mark(mark!("objects.failed", error = error)),
         Done::Served { reply_to, answered, stored, deleted } => {
             if let Some(key) = stored {
-                ctx.mark(Fact::Stored { key }.into_mark());
+                ctx.mark(Fact::Stored { key }.into_fact());
             }
             if !deleted.is_empty() {
-                ctx.mark(Fact::Deleted { keys: deleted }.into_mark());
+                ctx.mark(Fact::Deleted { keys: deleted }.into_fact());
             }
             ctx.send(reply_to, answered);
         }

@@ -131,7 +131,7 @@ impl Oracle for Ledger {
             }
             Fact::Read { ledger: name, from, digests, more } => {
                 let since = self.reading.remove(&(name.clone(), seen.process));
-                let since = since.ok_or_else(|| Self::invalid_mark(seen, "a reader says when it begins"))?;
+                let since = since.ok_or_else(|| Self::invalid_fact(seen, "a reader says when it begins"))?;
                 self.ledgers.entry(name.clone()).or_default().read(&name, since, (from, &digests, more), seen)
             }
             Fact::Cut { ledger: name, last } => self.ledgers.entry(name.clone()).or_default().cut(&name, last, seen),

@@ -82,7 +82,7 @@ impl Oracle for Locks {
             Fact::Ticket { token } => {
                 return match self.owners.insert(token.clone(), Owner { process: seen.process, runs: true }) {
                     None => Ok(()),
-                    Some(_) => Err(Self::invalid_mark(seen, "the token was stated before")),
+                    Some(_) => Err(Self::invalid_fact(seen, "the token was stated before")),
                 };
             }
             Fact::Wanted { lock, token }
@@ -92,7 +92,7 @@ impl Oracle for Locks {
             | Fact::Broken { lock, by: token, .. } => (lock.clone(), token.clone()),
         };
         if self.owners.get(&token) != Some(&Owner { process: seen.process, runs: true }) {
-            return Err(Self::invalid_mark(seen, "the token was never stated by this incarnation"));
+            return Err(Self::invalid_fact(seen, "the token was never stated by this incarnation"));
         }
         let lock = self.locks.entry(name.clone()).or_default();
         match fact {
@@ -101,7 +101,7 @@ impl Oracle for Locks {
             Fact::Refused { .. } => _ = lock.wanted.remove(&token),
             Fact::Left { .. } => {
                 let held = lock.held.take_if(|(holder, _)| *holder == token);
-                held.ok_or_else(|| Self::invalid_mark(seen, "this locker does not hold it"))?;
+                held.ok_or_else(|| Self::invalid_fact(seen, "this locker does not hold it"))?;
             }
             Fact::Taken { .. } => {
                 lock.wanted.remove(&token);

@@ -4,7 +4,7 @@
 
 use component::oracle::{Promises, Violation};
 use component::{Facts, Oracle, Unreadable};
-use contract::{Mark, Observed, ProcessId, Time};
+use contract::{Observed, ProcessId, Time};
 
 const BACKED_UP: &str = "operator.backed_up";
 const RESTORED: &str = "operator.restored";
@@ -16,19 +16,19 @@ pub(super) enum Fact<F> {
 }
 
 impl<F: Facts> Facts for Fact<F> {
-    fn into_mark(self) -> Mark {
+    fn into_fact(self) -> contract::Fact {
         match self {
-            Fact::Own(fact) => fact.into_mark(),
-            Fact::BackedUp => Mark::new(BACKED_UP),
-            Fact::Restored => Mark::new(RESTORED),
+            Fact::Own(fact) => fact.into_fact(),
+            Fact::BackedUp => contract::Fact::new(BACKED_UP),
+            Fact::Restored => contract::Fact::new(RESTORED),
         }
     }
 
-    fn read(mark: &Mark) -> Option<Result<Self, Unreadable>> {
-        match &*mark.kind {
+    fn read(fact: &contract::Fact) -> Option<Result<Self, Unreadable>> {
+        match &*fact.kind {
             BACKED_UP => Some(Ok(Fact::BackedUp)),
             RESTORED => Some(Ok(Fact::Restored)),
-            _ => Some(F::read(mark)?.map(Fact::Own)),
+            _ => Some(F::read(fact)?.map(Fact::Own)),
         }
     }
 

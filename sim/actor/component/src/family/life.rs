@@ -29,7 +29,7 @@ impl Tree {
                 return self.hear(id, from, mail, host);
             }
             (Task::Tell(life, ended), _) if life == node.life.number => {
-                host.mark(Fact::Told { path: ended.path.clone(), watcher: node.path.to_string() }.into_mark());
+                host.mark(Fact::Told { path: ended.path.clone(), watcher: node.path.to_string() }.into_fact());
                 return self.hear(id, host.me(), Mail::Value(ended), host);
             }
             (Task::Stop, State::Paused) if self.planted.has(Defect::LostStop) => node.is_dismissed = false,
@@ -69,7 +69,7 @@ impl Tree {
         let (life, node) = (self.new_life(id), self.node(id));
         assert!(node.life.number == 0, "the last incarnation has ended");
         (node.life, node.state) = (life, State::Running);
-        host.mark(Fact::Started { path: node.path.to_string() }.into_mark());
+        host.mark(Fact::Started { path: node.path.to_string() }.into_fact());
         // What was held for it is older than anything in the queue.
         let (blueprint, held) = (Arc::clone(&node.blueprint), take(&mut node.held));
         node.room += held.len() as u32;
@@ -160,7 +160,7 @@ impl Tree {
         };
         self.end(id, &Why::Failed(reason.clone()), restarts, host);
         let (decision, times, within) = (decision.to_owned(), times.into(), nanos(within));
-        host.mark(Fact::Decided { path: path.clone(), decision, now: now.0, times, within }.into_mark());
+        host.mark(Fact::Decided { path: path.clone(), decision, now: now.0, times, within }.into_fact());
         for sibling in siblings {
             let node = self.node(sibling);
             if node.state != State::Paused && !node.is_dismissed {
@@ -212,7 +212,7 @@ impl Tree {
         for slot in life.slots.into_iter().flatten() {
             self.alarms.remove(slot.into());
         }
-        host.mark(Fact::Ended { path: ended.path.clone(), why: why.to_string(), restarts }.into_mark());
+        host.mark(Fact::Ended { path: ended.path.clone(), why: why.to_string(), restarts }.into_fact());
         if self.planted.has(Defect::SiblingEndUntold) && *why == Why::Sibling {
             watchers.clear();
         }

@@ -5,7 +5,7 @@ use contract::disk::{Space, Stat, Storage};
 use contract::host::{Host, Identity, Liveness};
 use contract::report::ProcessEvent;
 use contract::timer::Alarm;
-use contract::{DiskError, Duration, File, Mark, Open, Payload, Pid, ProcessId, Time, Wall};
+use contract::{DiskError, Duration, Fact, File, Open, Payload, Pid, ProcessId, Time, Wall};
 use std::any::Any;
 use std::sync::Arc;
 
@@ -59,8 +59,8 @@ impl Host for Scope<'_> {
     fn storage(&mut self) -> &mut dyn Storage {
         if self.id == ROOT { self.host.storage() } else { self }
     }
-    fn mark(&mut self, mark: Mark) {
-        self.host.mark(if self.id == ROOT { mark } else { mark.with("actor", &*self.tree.node(self.id).path) });
+    fn mark(&mut self, fact: Fact) {
+        self.host.mark(if self.id == ROOT { fact } else { fact.with("actor", &*self.tree.node(self.id).path) });
     }
     fn choose(&mut self, site: &'static str) -> bool {
         self.host.choose(site)

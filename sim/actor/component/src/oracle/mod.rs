@@ -111,7 +111,7 @@ impl Violation {
     }
 
     /// Reports a fact that is invalid at this point.
-    pub fn invalid_mark(oracle: &'static str, seen: &Observed, why: &str) -> Self {
+    pub fn invalid_fact(oracle: &'static str, seen: &Observed, why: &str) -> Self {
         Violation::new(oracle, Violation::MARKS, format!("{}: {why}", seen.mark.kind))
             .because(format!("process {} stated `{}` at {}: {why}", seen.process.0, seen.mark, seen.at))
             .seen_in(&[seen.event])

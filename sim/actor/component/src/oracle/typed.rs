@@ -84,8 +84,8 @@ pub trait Oracle: Clone + Default + Send + 'static {
     }
 
     /// Reports a fact that is invalid at this point.
-    fn invalid_mark(seen: &Observed, why: &str) -> Violation {
-        Violation::invalid_mark(Self::NAME, seen, why)
+    fn invalid_fact(seen: &Observed, why: &str) -> Violation {
+        Violation::invalid_fact(Self::NAME, seen, why)
     }
 }
 

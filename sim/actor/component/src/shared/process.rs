@@ -5,7 +5,7 @@ use crate::shared::turn::{Journal, Turn};
 use contract::disk::Storage;
 use contract::host::{Host, Identity, Liveness};
 use contract::timer::Alarm;
-use contract::{Disk, Duration, Mark, Payload, Pid, ProcessId, Time, Wall};
+use contract::{Disk, Duration, Fact, Payload, Pid, ProcessId, Time, Wall};
 use std::cell::Cell;
 
 /// A test process between two operations. Its clock advances only while it waits, and its random numbers are a counter.
@@ -99,7 +99,7 @@ impl Host for Running<'_, '_> {
     fn storage(&mut self) -> &mut dyn Storage {
         &mut **self.disk
     }
-    fn mark(&mut self, _: Mark) {
+    fn mark(&mut self, _: Fact) {
         self.process.said += 1;
     }
     fn choose(&mut self, _: &'static str) -> bool {

@@ -1,7 +1,7 @@
 //! Tests that an operation behaves the same in a program and in an actor.
 
 use crate::shared::{Journal, Over, Pace, Process, Step, Stop, Tried, Turn};
-use contract::{Disk, DiskError, Duration, Mark, Open};
+use contract::{Disk, DiskError, Duration, Fact, Open};
 use local_kit::FakeDisk;
 use std::ops::ControlFlow::{Break, Continue};
 
@@ -13,7 +13,7 @@ fn process() -> Process {
 
 fn sum(turn: &mut Turn<'_>) -> Step<u64> {
     let first = turn.random()?;
-    turn.mark(Mark::new("bench.first"))?;
+    turn.mark(Fact::new("bench.first"))?;
     turn.wait(SECOND)?;
     let second = turn.random()?;
     Ok(first * 10 + second)

@@ -2,7 +2,7 @@
 
 use crate::shared::stop::{Over, Step, Stop, Tried};
 use contract::host::Host;
-use contract::{Duration, Mark, Open};
+use contract::{Duration, Fact, Open};
 use std::any::Any;
 use std::borrow::Cow;
 use std::fmt;
@@ -89,7 +89,7 @@ pub(crate) enum With<'c> {
     Mode(Open),
     Path(Cow<'c, str>),
     Bytes(u64, Cow<'c, [u8]>),
-    Mark(Cow<'c, Mark>),
+    Fact(Cow<'c, Fact>),
     /// Where a fact is made in the code, and a hash of what it is made of.
     Facts(&'static Location<'static>, u64),
     /// Where the part starts in the code, and how deeply it is nested.
@@ -111,7 +111,7 @@ impl With<'_> {
             With::Mode(mode) => With::Mode(mode),
             With::Path(path) => With::Path(Cow::Owned(path.into_owned())),
             With::Bytes(at, bytes) => With::Bytes(at, Cow::Owned(bytes.into_owned())),
-            With::Mark(mark) => With::Mark(Cow::Owned(mark.into_owned())),
+            With::Fact(fact) => With::Fact(Cow::Owned(fact.into_owned())),
             With::Facts(place, hash) => With::Facts(place, hash),
             With::Place(place, depth) => With::Place(place, depth),
         }
@@ -347,11 +347,11 @@ impl<'t, P> Turn<'t, P> {
     ///
     /// # Errors
     /// [`Over`].
-    pub fn mark(&mut self, mark: Mark) -> Result<(), Over> {
-        let call = Call::of("mark", "", With::Mark(Cow::Borrowed(&mark)));
+    pub fn mark(&mut self, fact: Fact) -> Result<(), Over> {
+        let call = Call::of("mark", "", With::Fact(Cow::Borrowed(&fact)));
         if self.known::<()>(Access::Nothing, &call)?.is_none() {
             self.note(call, &());
-            self.host.mark(mark);
+            self.host.mark(fact);
         }
         Ok(())
     }
@@ -362,7 +362,7 @@ impl<'t, P> Turn<'t, P> {
     /// # Errors
     /// [`Over`].
     #[track_caller]
-    pub fn mark_of<F: Hash>(&mut self, facts: F, make: fn(F) -> Mark) -> Result<(), Over> {
+    pub fn mark_of<F: Hash>(&mut self, facts: F, make: fn(F) -> Fact) -> Result<(), Over> {
         let hash = BuildHasherDefault::<DefaultHasher>::new().hash_one(&facts);
         let call = Call::of("mark", "", With::Facts(Location::caller(), hash));
         self.ask(Access::Nothing, call, |host| host.mark(make(facts)))

@@ -1,7 +1,7 @@
 //! Tests with generated histories: an oracle must accept valid ones and reject those with a broken rule.
 
 use crate::oracle::{DynOracle, OracleKind, Violation};
-use contract::{Mark, Observed, ProcessId, Time, Value};
+use contract::{Fact, Observed, ProcessId, Time, Value};
 use std::borrow::Cow;
 
 /// Random numbers that are the same on every machine, so that a failing test can be repeated.
@@ -47,15 +47,15 @@ pub struct Teller {
 
 impl Teller {
     /// Adds a fact of the process in its first incarnation.
-    pub fn tell(&mut self, process: u32, mark: Mark) {
-        self.tell_as(process, 1, mark);
+    pub fn tell(&mut self, process: u32, fact: Fact) {
+        self.tell_as(process, 1, fact);
     }
 
     /// Adds a fact of the process in that incarnation.
-    pub fn tell_as(&mut self, process: u32, incarnation: u32, mark: Mark) {
+    pub fn tell_as(&mut self, process: u32, incarnation: u32, fact: Fact) {
         let event = self.facts.len() as u64 + 1;
         let at = Time(event * 1_000_000);
-        self.facts.push(Observed { at, process: ProcessId(process), incarnation, event, mark });
+        self.facts.push(Observed { at, process: ProcessId(process), incarnation, event, mark: fact });
     }
 }
 
@@ -143,7 +143,7 @@ pub fn damage(facts: &mut Vec<Observed>, most: usize, random: &mut Random) {
 }
 
 /// The index of a fact of that kind for which `fits` holds: of several, the one that `pick` selects.
-pub fn find(facts: &[Observed], kind: &str, pick: usize, fits: impl Fn(usize, &Mark) -> bool) -> Option<usize> {
+pub fn find(facts: &[Observed], kind: &str, pick: usize, fits: impl Fn(usize, &Fact) -> bool) -> Option<usize> {
     let places = facts.iter().enumerate().filter(|(at, seen)| seen.mark.kind == kind && fits(*at, &seen.mark));
     let places: Vec<usize> = places.map(|(at, _)| at).collect();
     (!places.is_empty()).then(|| places[pick % places.len()])
@@ -151,11 +151,11 @@ pub fn find(facts: &[Observed], kind: &str, pick: usize, fits: impl Fn(usize, &M
 
 /// Sets a field of the fact.
 pub fn set(seen: &mut Observed, name: &'static str, value: impl Into<Value>) {
-    seen.mark.facts.retain(|(known, _)| known != name);
-    seen.mark.facts.push((Cow::Borrowed(name), value.into()));
+    seen.mark.fields.retain(|(known, _)| known != name);
+    seen.mark.fields.push((Cow::Borrowed(name), value.into()));
 }
 
 /// Whether both facts have the same values in these fields.
-pub fn same(mark: &Mark, that: &Mark, names: &[&str]) -> bool {
-    names.iter().all(|name| mark.get(name) == that.get(name))
+pub fn same(fact: &Fact, that: &Fact, names: &[&str]) -> bool {
+    names.iter().all(|name| fact.get(name) == that.get(name))
 }

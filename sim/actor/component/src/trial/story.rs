@@ -1,7 +1,7 @@
 //! Histories as text: one fact per line, with the expected violation.
 
 use crate::oracle::{DynOracle, OracleKind, Violation};
-use contract::{Mark, Observed, ProcessId, Time, Value};
+use contract::{Fact, Observed, ProcessId, Time, Value};
 use std::borrow::Cow;
 
 /// Runs a new oracle on `story`, and panics unless it reports violations exactly where the story expects them.
@@ -60,7 +60,7 @@ fn tell(oracle: &mut dyn DynOracle, line: &str, number: u64) -> Result<(), Viola
             assert!(as_told, "line {number}: waits for {words:?} was told, and it waits for {pending:?}");
             Ok(())
         }
-        (process, mark) => oracle.observe(&parse(process, mark, number)),
+        (process, fact) => oracle.observe(&parse(process, fact, number)),
     }
 }
 
@@ -80,8 +80,8 @@ fn check_evidence(oracle: &OracleKind, violation: &Violation, line: &str, number
 /// The facts of a story that expects no violations.
 pub fn observed(story: &str) -> Vec<Observed> {
     let lines = (1..).zip(story.lines().map(str::trim));
-    let marks = lines.filter_map(|(number, line)| Some((number, line.split_once(' ')?)));
-    marks.map(|(number, (process, mark))| parse(process, mark.trim(), number)).collect()
+    let facts = lines.filter_map(|(number, line)| Some((number, line.split_once(' ')?)));
+    facts.map(|(number, (process, fact))| parse(process, fact.trim(), number)).collect()
 }
 
 fn process(name: &str) -> ProcessId {
@@ -90,15 +90,15 @@ fn process(name: &str) -> ProcessId {
     ProcessId(number.parse().unwrap_or_else(|_| of_letters()))
 }
 
-fn parse(process: &str, mark: &str, number: u64) -> Observed {
+fn parse(process: &str, fact: &str, number: u64) -> Observed {
     let (name, incarnation) = process.split_once('#').unwrap_or((process, "1"));
-    let (kind, facts) = mark.split_once(' ').unwrap_or((mark, ""));
+    let (kind, facts) = fact.split_once(' ').unwrap_or((fact, ""));
     Observed {
         at: Time(number * 1_000_000),
         process: self::process(name),
         incarnation: incarnation.parse().expect("an incarnation is a number"),
         event: number,
-        mark: Mark { kind: Cow::Owned(kind.to_owned()), facts: parse_facts(facts) },
+        mark: Fact { kind: Cow::Owned(kind.to_owned()), fields: parse_facts(facts) },
     }
 }
 

@@ -4,7 +4,7 @@ use contract::disk::{Stat, Storage};
 use contract::host::{Identity, Liveness};
 use contract::timer::{Alarm, Timers};
 use contract::{
-    Actor, Context, DiskError, Duration, File, Halt, Host, Mark, Open, Payload, Pid, ProcessId, Time, Wall, inbox,
+    Actor, Context, DiskError, Duration, Fact, File, Halt, Host, Open, Payload, Pid, ProcessId, Time, Wall, inbox,
     message,
 };
 use serde::{Deserialize, Serialize};
@@ -76,7 +76,7 @@ pub struct FakeHost {
     pub now: Time,
     pub sent: Vec<(ProcessId, Box<dyn Payload>)>,
     pub armed: Vec<(Alarm, Duration)>,
-    pub marks: Vec<Mark>,
+    pub facts: Vec<Fact>,
     pub storage: MemoryStorage,
     pub draws: u64,
     pub next_random: Option<u64>,
@@ -119,8 +119,8 @@ impl Host for FakeHost {
     fn storage(&mut self) -> &mut dyn Storage {
         &mut self.storage
     }
-    fn mark(&mut self, mark: Mark) {
-        self.marks.push(mark);
+    fn mark(&mut self, fact: Fact) {
+        self.facts.push(fact);
     }
     fn choose(&mut self, _: &'static str) -> bool {
         false

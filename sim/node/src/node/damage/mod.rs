@@ -20,8 +20,8 @@ use super::backup::files::{self, At};
 use super::{Store, folder};
 use anyhow::{Result, anyhow, bail};
 use component::operator::{RESTORED, restored_at};
-use contract::mark::Meaning;
-use contract::{Disk, Mark};
+use contract::fact::Meaning;
+use contract::{Disk, Fact};
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
@@ -102,11 +102,11 @@ impl Damage {
     }
 
     /// Takes a fact of one of the node's processes.
-    pub(crate) fn see(&self, mark: &Mark) {
-        let is_verifiable = self.store.checked_facts.contains(&&*mark.kind);
-        let is_loss = mark.meaning() == Some(Meaning::Damage) || self.store.losses.contains(&&*mark.kind);
-        if is_verifiable || (is_loss && mark.flag("settled") != Some(true)) {
-            self.add(&mark.kind, mark.to_string(), is_verifiable);
+    pub(crate) fn see(&self, fact: &Fact) {
+        let is_verifiable = self.store.checked_facts.contains(&&*fact.kind);
+        let is_loss = fact.meaning() == Some(Meaning::Damage) || self.store.losses.contains(&&*fact.kind);
+        if is_verifiable || (is_loss && fact.flag("settled") != Some(true)) {
+            self.add(&fact.kind, fact.to_string(), is_verifiable);
         }
     }
 

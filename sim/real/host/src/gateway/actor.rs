@@ -31,7 +31,7 @@ macro_rules! gateway {
         })+
         reports { $($(#[$report_doc:meta])* $report:ident($done:ty) => $tell:path,)+ }
         $(state $field:ident: $state:ty = $initial:expr;)*
-        $(at boot $mark:expr;)?
+        $(at boot $fact:expr;)?
     ) => {
         ::contract::inbox! {
             /// All messages to the process.
@@ -57,7 +57,7 @@ macro_rules! gateway {
                 let bytes_max = ctx.message_bytes_max();
                 $(let $thread =
                     $crate::gateway::Worker::start(stringify!($thread), $room, bytes_max, config.clone(), $serve)?;)+
-                $(ctx.mark($mark);)?
+                $(ctx.mark($fact);)?
                 Ok(Gateway { $($thread,)+ $($field: $initial,)* })
             }
 

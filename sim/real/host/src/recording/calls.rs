@@ -4,7 +4,7 @@ use super::tape::{Reader, Writer};
 use contract::disk::{Space, Stat, Storage};
 use contract::host::{Host, Identity, Liveness};
 use contract::timer::Alarm;
-use contract::{DiskError, Duration, File, Mark, Open, Payload, Pid, ProcessId, Time, Wall, codec};
+use contract::{DiskError, Duration, Fact, File, Open, Payload, Pid, ProcessId, Time, Wall, codec};
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 use std::cell::RefCell;
@@ -123,9 +123,9 @@ impl Host for Taped<'_> {
     fn storage(&mut self) -> &mut dyn Storage {
         self
     }
-    fn mark(&mut self, mark: Mark) {
-        if let Some(host) = self.tell(&mark, || format!("fact {mark}")) {
-            host.mark(mark);
+    fn mark(&mut self, fact: Fact) {
+        if let Some(host) = self.tell(&fact, || format!("fact {fact}")) {
+            host.mark(fact);
         }
     }
     fn choose(&mut self, _: &'static str) -> bool {

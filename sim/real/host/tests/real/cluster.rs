@@ -87,7 +87,7 @@ fn config(dir: &TempDir) -> ClusterConfig {
         run_dir: dir.path().to_owned(),
         small_disks: BTreeMap::new(),
         restart_after: Duration::from_millis(20),
-        marks_max: 1_000_000,
+        facts_max: 1_000_000,
     }
 }
 
@@ -117,10 +117,10 @@ fn crash_at(millis: u64, process: ProcessId) -> Planned {
 
 /// Every answered id was stored before, once; each recovery finds exactly what was stored before it.
 fn judge(log: &RunLog) {
-    assert_eq!(log.marks_lost, 0);
+    assert_eq!(log.facts_lost, 0);
     let (mut stored, mut answered) = (BTreeSet::new(), BTreeSet::new());
     let mut maybe = 0;
-    for seen in &log.marks {
+    for seen in &log.facts {
         let id = seen.mark.number("id").unwrap_or(0);
         match &*seen.mark.kind {
             "test.stored" => assert!(stored.insert(id), "{id} was stored twice"),
@@ -145,12 +145,12 @@ fn judge(log: &RunLog) {
 }
 
 fn boots(log: &RunLog, process: ProcessId) -> Vec<u32> {
-    let boots = of_kind(&log.marks, "system.boot").into_iter().filter(|seen| seen.process == process);
+    let boots = of_kind(&log.facts, "system.boot").into_iter().filter(|seen| seen.process == process);
     boots.map(|seen| seen.incarnation).collect()
 }
 
 fn exits(log: &RunLog, process: ProcessId) -> Vec<&Observed> {
-    of_kind(&log.marks, "system.exit").into_iter().filter(|seen| seen.process == process).collect()
+    of_kind(&log.facts, "system.exit").into_iter().filter(|seen| seen.process == process).collect()
 }
 
 fn tally(log: &RunLog, kind: &str) -> (u64, u64) {
@@ -168,17 +168,17 @@ fn a_quiet_cluster_does_its_work_and_stops_when_asked() {
     cluster.state_files().unwrap();
     let log = cluster.finish().unwrap();
     judge(&log);
-    let files = of_kind(&log.marks, "system.files").into_iter().map(|seen| seen.mark.to_string());
+    let files = of_kind(&log.facts, "system.files").into_iter().map(|seen| seen.mark.to_string());
     let expected = ["system.files node=0 names=[\"ledger.log\"]", "system.files node=1 names=[]"];
     assert_eq!(files.collect::<Vec<_>>(), expected);
-    assert_eq!(of_kind(&log.marks, "test.stored").len(), 400);
+    assert_eq!(of_kind(&log.facts, "test.stored").len(), 400);
     assert!(log.exits.iter().all(|exit| exit.how == How::Code(0) && exit.asked), "{:?}", log.exits);
     assert_eq!((boots(&log, LEDGER), boots(&log, CLIENT)), (vec![1], vec![1]));
-    let stats = of_kind(&log.marks, "system.stats");
+    let stats = of_kind(&log.facts, "system.stats");
     assert_eq!(stats.len(), 2);
     assert!(stats.iter().all(|stats| stats.mark.number("frames_sent") >= Some(400)), "{stats:?}");
     assert!(log.foreign_lines > 0, "libtest's own lines were told apart");
-    assert!(log.marks.is_sorted_by_key(|seen| seen.at));
+    assert!(log.facts.is_sorted_by_key(|seen| seen.at));
     assert_eq!((log.faults.len(), log.skipped.len()), (0, 0));
 }
 
@@ -198,7 +198,7 @@ fn killed_processes_come_back_and_lose_nothing() {
         planned.push(crash_at(0, LEDGER));
     }
     // This includes the requests that the kills interrupted.
-    let sent = of_kind(&cluster.marks_after(0), "test.stored").len();
+    let sent = of_kind(&cluster.facts_after(0), "test.stored").len();
     let mut answered = 0;
     let is_complete = cluster.drive(&mut Vec::new(), LIMIT, &mut 0, |seen| {
         answered +=
@@ -216,7 +216,7 @@ fn killed_processes_come_back_and_lose_nothing() {
     assert_eq!(boots(&log, LEDGER), (1..=fired as u32 + 1).collect::<Vec<u32>>());
     for exit in exits(&log, LEDGER) {
         assert_eq!(exit.mark.text("reason"), Some("crash"));
-        let mut own = log.marks.iter().filter(|seen| (seen.process, seen.incarnation) == (LEDGER, exit.incarnation));
+        let mut own = log.facts.iter().filter(|seen| (seen.process, seen.incarnation) == (LEDGER, exit.incarnation));
         assert_eq!(own.next_back(), Some(exit), "nothing is heard of an incarnation after its exit");
     }
 }
@@ -239,7 +239,7 @@ fn a_paused_node_states_nothing_meanwhile_and_goes_on_afterwards() {
     let margin = Duration::from_millis(200);
     let quiet = |seen: &&Observed| seen.at > from + margin && seen.at < from + (lasts - margin);
     let broken: Vec<String> = log
-        .marks
+        .facts
         .iter()
         .filter(|seen| seen.process == LEDGER)
         .filter(quiet)
@@ -274,7 +274,7 @@ fn every_fault_of_links_has_its_effect_and_work_goes_on_after_it() {
         cluster.inject(Injection::Outage(outage.clone())).unwrap();
         let over = cluster.elapsed() + outage.lasts;
         assert_eq!(cluster.drive(&mut Vec::new(), over, &mut 0, |_| false), Ok(false));
-        let known = cluster.marks_after(0).len();
+        let known = cluster.facts_after(0).len();
         drive_on(&mut cluster, Vec::new(), known, 20);
     }
     let log = cluster.finish().unwrap();
@@ -284,7 +284,7 @@ fn every_fault_of_links_has_its_effect_and_work_goes_on_after_it() {
         assert!(asked == 1 && fired > 0, "{}: {asked} asked, {fired} fired", outage.kind);
     }
     assert!(log.exits.iter().all(|exit| exit.asked), "{:?}", log.exits);
-    let torn = of_kind(&log.marks, "system.stats").into_iter().filter_map(|stats| stats.mark.number("end_torn"));
+    let torn = of_kind(&log.facts, "system.stats").into_iter().filter_map(|stats| stats.mark.number("end_torn"));
     assert!(torn.sum::<u64>() > 0, "a reset breaks a frame");
 }
 
@@ -301,11 +301,11 @@ fn injected_disk_errors_meet_recoveries_too_and_are_marked_as_injected() {
     cluster.crash(LEDGER, Duration::ZERO).unwrap();
     let met = |seen: &Observed| seen.incarnation > before && seen.mark.flag("injected") == Some(true);
     assert_eq!(
-        cluster.drive(&mut Vec::new(), Duration::from_secs(60), &mut 0, |marks| marks.iter().any(met)),
+        cluster.drive(&mut Vec::new(), Duration::from_secs(60), &mut 0, |facts| facts.iter().any(met)),
         Ok(true)
     );
     cluster.heal().unwrap();
-    let known = cluster.marks_after(0).len();
+    let known = cluster.facts_after(0).len();
     drive_on(&mut cluster, Vec::new(), known, 20);
     let log = cluster.finish().unwrap();
     judge(&log);
@@ -320,12 +320,12 @@ fn nothing_passes_a_cut_not_even_after_a_restart() {
     cluster.disturb(&outage("partition", LinkFault::Cut)).unwrap();
     let from = cluster.started() + cluster.elapsed();
     cluster.crash(CLIENT, Duration::ZERO).unwrap();
-    let known = cluster.marks_after(0).len();
+    let known = cluster.facts_after(0).len();
     drive_on(&mut cluster, Vec::new(), known, 1);
     let log = cluster.finish().unwrap();
     let margin = Duration::from_millis(100);
     let inside = |seen: &&Observed| seen.at > from + margin && seen.at < from + Duration::from_millis(600);
-    let passed = log.marks.iter().filter(inside).filter(|seen| seen.mark.kind.starts_with("test.a"));
+    let passed = log.facts.iter().filter(inside).filter(|seen| seen.mark.kind.starts_with("test.a"));
     assert_eq!(passed.map(|seen| seen.mark.to_string()).collect::<Vec<_>>(), Vec::<String>::new());
 }
 
@@ -341,7 +341,7 @@ fn a_disk_is_filled_for_real_and_healed() {
     drive_to(&mut cluster, vec![full(50), full(700), crash_at(150, LEDGER), crash_at(800, LEDGER)], 400);
     let log = cluster.finish().unwrap();
     judge(&log);
-    assert_eq!(of_kind(&log.marks, "test.answered").len(), 400, "all of it went on after the healing");
+    assert_eq!(of_kind(&log.facts, "test.answered").len(), 400, "all of it went on after the healing");
     if let Some(skipped) = log.skipped.first() {
         assert!(skipped.0.contains("no privilege") || skipped.0.contains("cannot mount a tmpfs"), "{skipped}");
         return skip::because(skipped);
@@ -396,8 +396,8 @@ fn what_this_host_cannot_do_is_said() {
     assert_eq!(log.skipped[0].0, "disk_full on node 0: it has no small disk");
 }
 
-fn pids(marks: &[Observed]) -> Vec<Pid> {
-    let pids = of_kind(marks, "system.boot").into_iter().filter_map(|seen| seen.mark.number("pid"));
+fn pids(facts: &[Observed]) -> Vec<Pid> {
+    let pids = of_kind(facts, "system.boot").into_iter().filter_map(|seen| seen.mark.number("pid"));
     pids.map(|pid| Pid(pid as u32)).collect()
 }
 
@@ -429,11 +429,11 @@ fn injections(case: &Case, injection: conformance::Strike) -> Vec<Injection> {
 /// Shows the facts one at a time, so that steps which precede a late strike do not count as recovery from it.
 fn run_case(case: &Case, cluster: &mut Cluster) {
     let (mut run, mut known, mut unseen) = (conformance::Run::of(case), 0, VecDeque::new());
-    let mut read_marks = |cluster: &mut Cluster, unseen: &mut VecDeque<_>| {
+    let mut read_facts = |cluster: &mut Cluster, unseen: &mut VecDeque<_>| {
         cluster.poll().unwrap();
-        let marks = cluster.marks_after(known);
-        known += marks.len();
-        unseen.extend(marks);
+        let facts = cluster.facts_after(known);
+        known += facts.len();
+        unseen.extend(facts);
     };
     loop {
         match run.see(unseen.pop_front().as_slice()).unwrap() {
@@ -442,13 +442,13 @@ fn run_case(case: &Case, cluster: &mut Cluster) {
                 for injection in injections(case, strike) {
                     cluster.inject(injection).unwrap();
                 }
-                read_marks(cluster, &mut unseen);
+                read_facts(cluster, &mut unseen);
                 unseen.retain(|seen| seen.mark.kind != "conformance.step");
             }
             Next::Wait if unseen.is_empty() => {
                 assert!(cluster.elapsed() < TIMEOUT, "not within {:?}: {}", TIMEOUT, case.promise);
                 std::thread::sleep(Duration::from_millis(2));
-                read_marks(cluster, &mut unseen);
+                read_facts(cluster, &mut unseen);
             }
             Next::Wait => {}
         }
@@ -478,7 +478,7 @@ fn a_dropped_cluster_leaves_no_process() {
     let mut cluster = start(config(&dir), "plain");
     drive_to(&mut cluster, Vec::new(), 5);
     cluster.pause(LEDGER_NODE, LIMIT).unwrap();
-    let pids = pids(&cluster.marks_after(0));
+    let pids = pids(&cluster.facts_after(0));
     assert_eq!(pids.len(), 2);
     drop(cluster);
     assert!(pids.iter().all(|&pid| identity::liveness(pid) == Liveness::Dead));
@@ -491,7 +491,7 @@ fn doomed_parent() {
     let mut cluster = start(config(&dir), "plain");
     drive_to(&mut cluster, Vec::new(), 5);
     cluster.pause(LEDGER_NODE, LIMIT).unwrap();
-    let pids: Vec<String> = pids(&cluster.marks_after(0)).iter().map(|pid| pid.0.to_string()).collect();
+    let pids: Vec<String> = pids(&cluster.facts_after(0)).iter().map(|pid| pid.0.to_string()).collect();
     std::fs::write(run_dir.join("pids.part"), pids.join(" ")).unwrap();
     std::fs::rename(run_dir.join("pids.part"), run_dir.join("pids")).unwrap();
     std::thread::sleep(LIMIT);

@@ -209,12 +209,12 @@ pub fn in_system(test: impl Future<Output = ()>) {
 }
 
 /// Facts as they come.
-pub struct Marks {
+pub struct Facts {
     receiver: Receiver<Observed>,
     pub seen: Vec<Observed>,
 }
 
-impl Marks {
+impl Facts {
     /// Waits until `enough` says so of all facts up to now.
     pub async fn until(&mut self, what: &str, mut enough: impl FnMut(&[Observed]) -> bool) {
         let limit = Instant::now() + TIMEOUT;
@@ -278,7 +278,7 @@ impl Setup {
         Setup { listen: anywhere(), peers, limits: Limits::default(), incarnation: 1, door: None }
     }
 
-    pub fn start(self, dir: &Path, processes: Vec<(u32, Arc<dyn Blueprint>)>) -> (Node, Marks) {
+    pub fn start(self, dir: &Path, processes: Vec<(u32, Arc<dyn Blueprint>)>) -> (Node, Facts) {
         let (sender, receiver) = channel();
         let processes = processes.into_iter().map(|(id, blueprint)| LocalProcess {
             id: ProcessId(id),
@@ -286,12 +286,12 @@ impl Setup {
             blueprint,
             data_dir: dir.to_owned(),
             seed: Some(1),
-            marks: Box::new(Channel(sender.clone())),
+            facts: Box::new(Channel(sender.clone())),
             door: self.door.clone(),
         });
         let processes = processes.collect();
         let Setup { listen, peers, limits, .. } = self;
         let node = Node::start(NodeConfig { cluster: CLUSTER, listen, peers, limits, processes }).unwrap();
-        (node, Marks { receiver, seen: Vec::new() })
+        (node, Facts { receiver, seen: Vec::new() })
     }
 }

@@ -1,7 +1,7 @@
 //! What the network may do to a node: raw clients and raw servers that break every rule, one at a time.
 
 use crate::common::{
-    Answer, Ask, CLUSTER, Client, ClientPlan, Flooder, Ledger, LedgerRules, Marks, Setup, addr, eventually, in_system,
+    Answer, Ask, CLUSTER, Client, ClientPlan, Facts, Flooder, Ledger, LedgerRules, Setup, addr, eventually, in_system,
     of_kind, port,
 };
 use contract::cell::blueprint;
@@ -60,9 +60,9 @@ async fn abuse(address: SocketAddr, bytes: &[u8], and_close: bool) {
 /// A ledger that knows a raw peer, beside a client in a node of its own that keeps asking it.
 struct Busy {
     ledger: Node,
-    marks: Marks,
+    facts: Facts,
     client: Node,
-    client_marks: Marks,
+    client_facts: Facts,
     _ports: [host::ReservedPort; 2],
     _dir: TempDir,
 }
@@ -74,18 +74,18 @@ fn busy(limits: Limits) -> Busy {
     let ledger = Setup { listen: ports[0].address(), limits, ..Setup::new(&peers) };
     let client = Setup { listen: ports[1].address(), ..Setup::new(&peers) };
     let plan = ClientPlan { server: ProcessId(0), first: 1_000, count: u64::from(u32::MAX), body: 10, window: 2 };
-    let (ledger, marks) = ledger.start(dir.path(), vec![(0, blueprint::<Ledger>(LedgerRules::default()))]);
-    let (client, client_marks) = client.start(dir.path(), vec![(1, blueprint::<Client>(plan))]);
-    Busy { ledger, marks, client, client_marks, _ports: ports, _dir: dir }
+    let (ledger, facts) = ledger.start(dir.path(), vec![(0, blueprint::<Ledger>(LedgerRules::default()))]);
+    let (client, client_facts) = client.start(dir.path(), vec![(1, blueprint::<Client>(plan))]);
+    Busy { ledger, facts, client, client_facts, _ports: ports, _dir: dir }
 }
 
 impl Busy {
     /// The client gets further answers: nothing was harmed.
     async fn goes_on(&mut self) {
-        self.client_marks.until("news", |_| true).await;
-        let answered = of_kind(&self.client_marks.seen, "test.answered").len();
-        self.client_marks.until_count("test.answered", answered + 3).await;
-        assert!(of_kind(&self.client_marks.seen, "system.exit").is_empty());
+        self.client_facts.until("news", |_| true).await;
+        let answered = of_kind(&self.client_facts.seen, "test.answered").len();
+        self.client_facts.until_count("test.answered", answered + 3).await;
+        assert!(of_kind(&self.client_facts.seen, "system.exit").is_empty());
         assert_eq!(self.client.stats().count(Count::Dialled), 1, "its connection was never touched");
     }
 }
@@ -151,7 +151,7 @@ fn every_misdeed_closes_its_connection_is_counted_and_harms_nothing() {
             busy.goes_on().await;
         }
         let from_raw =
-            of_kind(&busy.marks.seen, "test.stored").iter().filter(|seen| seen.mark.number("id") == Some(1)).count();
+            of_kind(&busy.facts.seen, "test.stored").iter().filter(|seen| seen.mark.number("id") == Some(1)).count();
         assert_eq!(from_raw, 0, "no damaged message was delivered");
     });
 }
@@ -188,8 +188,8 @@ fn three_hundred_mutated_streams_harm_nothing() {
             assert_eq!(total_inbound_ends(stats), before + 1, "case {case}");
         }
         busy.goes_on().await;
-        busy.marks.until("news", |_| true).await;
-        let raw_ids = busy.marks.ids("test.stored").into_iter().filter(|id| *id < 1_000);
+        busy.facts.until("news", |_| true).await;
+        let raw_ids = busy.facts.ids("test.stored").into_iter().filter(|id| *id < 1_000);
         assert!(raw_ids.collect::<Vec<u64>>().iter().all(|id| (1..=3).contains(id)), "only what was sent can arrive");
     });
 }
@@ -202,10 +202,10 @@ fn a_message_that_the_inbox_refuses_is_counted_and_the_connection_goes_on() {
         let unknown = frame(RAW, 0, Protocol(0xdead), vec![1, 2, 3]);
         let malformed = frame(RAW, 0, Ask::PROTOCOL, vec![0xff; 9]);
         stream.write_all(&after_greeting(&[unknown, malformed, ask(5)].concat())).await.unwrap();
-        busy.marks.until("the good message", |seen| seen.iter().any(|seen| seen.mark.number("id") == Some(5))).await;
+        busy.facts.until("the good message", |seen| seen.iter().any(|seen| seen.mark.number("id") == Some(5))).await;
         assert_eq!(busy.ledger.stats().count(Count::Refused), 2);
         let refused: Vec<String> =
-            of_kind(&busy.marks.seen, "system.refused").iter().map(|seen| seen.mark.to_string()).collect();
+            of_kind(&busy.facts.seen, "system.refused").iter().map(|seen| seen.mark.to_string()).collect();
         assert!(refused[0].contains("unknown protocol") && refused[1].contains(Ask::NAME), "{refused:?}");
         busy.goes_on().await;
     });
@@ -223,8 +223,8 @@ fn a_silent_peer_is_half_open_and_is_closed() {
         stream.read_to_end(&mut heard).await.unwrap();
         assert!(heard.len() > 100, "it was greeted and heard heartbeats before");
         assert_eq!(busy.ledger.stats().ended(End::IdleTimeout), 1);
-        busy.marks.until("the message", |seen| seen.iter().any(|seen| seen.mark.number("id") == Some(5))).await;
-        busy.client_marks.until_count("test.answered", 3).await;
+        busy.facts.until("the message", |seen| seen.iter().any(|seen| seen.mark.number("id") == Some(5))).await;
+        busy.client_facts.until_count("test.answered", 3).await;
     });
 }
 
@@ -251,7 +251,7 @@ fn more_connections_than_allowed_are_closed_at_once() {
         let mut stream = TcpStream::connect(busy.ledger.address()).await.unwrap();
         stream.write_all(&after_greeting(&[])).await.unwrap();
         stream.read_u8().await.expect("there is room again");
-        busy.client_marks.until_count("test.answered", 10).await;
+        busy.client_facts.until_count("test.answered", 10).await;
     });
 }
 
@@ -261,7 +261,7 @@ fn ledger_node(
     client: SocketAddr,
     rules: LedgerRules,
     limits: Limits,
-) -> (Node, Marks) {
+) -> (Node, Facts) {
     let setup = Setup { listen, limits, ..Setup::new(&[(1, client)]) };
     setup.start(dir.path(), vec![(0, blueprint::<Ledger>(rules))])
 }
@@ -274,20 +274,20 @@ fn a_restarted_peer_is_found_again_in_both_directions() {
         let (there, here) = (ledger_port.address(), client_port.address());
         let plan = ClientPlan { server: ProcessId(0), first: 1, count: 1_000_000, body: 10, window: 4 };
         let setup = Setup { listen: here, ..Setup::new(&[(0, there)]) };
-        let (client, mut marks) = setup.start(dir.path(), vec![(1, blueprint::<Client>(plan))]);
+        let (client, mut facts) = setup.start(dir.path(), vec![(1, blueprint::<Client>(plan))]);
         for round in 1..=3 {
             let (mut ledger, _) = ledger_node(&dir, there, here, LedgerRules::default(), Limits::default());
-            let known = marks.ids("test.answered").len();
-            marks.until_count("test.answered", known + 50).await;
+            let known = facts.ids("test.answered").len();
+            facts.until_count("test.answered", known + 50).await;
             assert_eq!(ledger.stop().await, ExitStatus::Stopped);
             assert_eq!(client.stats().count(Count::Dialled), round);
             let failed = client.stats().count(Count::DialFailed);
             eventually("a dial while the peer is away", || client.stats().count(Count::DialFailed) > failed).await;
         }
-        let mut answered = marks.ids("test.answered");
+        let mut answered = facts.ids("test.answered");
         answered.sort_unstable();
         answered.dedup();
-        assert_eq!(answered.len(), marks.ids("test.answered").len(), "each was answered once");
+        assert_eq!(answered.len(), facts.ids("test.answered").len(), "each was answered once");
     });
 }
 
@@ -302,10 +302,10 @@ fn an_absent_peer_costs_a_bounded_queue_and_gets_the_newest() {
         let (client, mut flooded) = setup.start(dir.path(), vec![(1, blueprint::<Flooder>(plan))]);
         flooded.until_count("test.flooded", 1).await;
         assert_eq!(client.stats().count(Count::DroppedQueue), 4_900);
-        let (_ledger, mut marks) =
+        let (_ledger, mut facts) =
             ledger_node(&dir, ledger_port.address(), client_port.address(), LedgerRules::default(), Limits::default());
-        marks.until_count("test.stored", 100).await;
-        assert_eq!(marks.ids("test.stored"), (4_900..5_000).collect::<Vec<u64>>());
+        facts.until_count("test.stored", 100).await;
+        assert_eq!(facts.ids("test.stored"), (4_900..5_000).collect::<Vec<u64>>());
     });
 }
 
@@ -323,12 +323,12 @@ fn a_slow_process_slows_its_sender_and_loses_nothing() {
             heartbeat: Duration::from_millis(50),
             ..Limits::default()
         };
-        let (ledger, mut marks) = ledger_node(&dir, ledger_port.address(), client_port.address(), rules, limits);
+        let (ledger, mut facts) = ledger_node(&dir, ledger_port.address(), client_port.address(), rules, limits);
         let setup = Setup { listen: client_port.address(), limits, ..Setup::new(&[(0, ledger_port.address())]) };
         let plan = ClientPlan { server: ProcessId(0), first: 0, count: 1_000, body: 8_000, window: 0 };
         let (client, _) = setup.start(dir.path(), vec![(1, blueprint::<Flooder>(plan))]);
-        marks.until_count("test.stored", 1_000).await;
-        assert_eq!(marks.ids("test.stored"), (0..1_000).collect::<Vec<u64>>());
+        facts.until_count("test.stored", 1_000).await;
+        assert_eq!(facts.ids("test.stored"), (0..1_000).collect::<Vec<u64>>());
         assert_eq!(client.stats().count(Count::DroppedQueue), 0);
         assert_eq!(client.stats().count(Count::Dialled), 1, "slow is not dead");
         assert_eq!(ledger.stats().count(Count::DroppedMailbox), 0);
@@ -344,13 +344,13 @@ async fn raw_server(listener: &TcpListener, answer: Vec<u8>) -> TcpStream {
     stream
 }
 
-async fn flooder_to_raw(limits: Limits, count: u64, body: usize) -> (TcpListener, Node, Marks, TempDir) {
+async fn flooder_to_raw(limits: Limits, count: u64, body: usize) -> (TcpListener, Node, Facts, TempDir) {
     let dir = TempDir::new().unwrap();
     let listener = TcpListener::bind(crate::common::anywhere()).await.unwrap();
     let setup = Setup { limits, ..Setup::new(&[(RAW, listener.local_addr().unwrap())]) };
     let plan = ClientPlan { server: ProcessId(RAW), first: 0, count, body, window: 0 };
-    let (node, marks) = setup.start(dir.path(), vec![(1, blueprint::<Flooder>(plan))]);
-    (listener, node, marks, dir)
+    let (node, facts) = setup.start(dir.path(), vec![(1, blueprint::<Flooder>(plan))]);
+    (listener, node, facts, dir)
 }
 
 #[test]

@@ -19,8 +19,8 @@ fn processes_of_one_node_talk_without_sockets() {
     in_system(async {
         let dir = TempDir::new().unwrap();
         let processes = vec![(0, blueprint::<Ledger>(LedgerRules::default())), (1, blueprint::<Client>(plan(50)))];
-        let (mut node, mut marks) = Setup::new(&[]).start(dir.path(), processes);
-        marks.until_count("test.answered", 50).await;
+        let (mut node, mut facts) = Setup::new(&[]).start(dir.path(), processes);
+        facts.until_count("test.answered", 50).await;
         assert_eq!(node.stop().await, ExitStatus::Stopped);
         assert_eq!(node.stats().count(Count::FramesSent), 0);
         assert!(node.stats().count(Count::DirectSent) >= 100);
@@ -35,11 +35,11 @@ fn work_on_a_thread_comes_back_through_the_handle_as_a_message_to_oneself() {
         let ask = |id| Ask { id, body: vec![], reply_to: crate::common::addr(LEDGER) };
         assert!(!handle.put(ask(1)), "it leads nowhere yet");
         let setup = Setup { door: Some(handle.clone()), ..Setup::new(&[]) };
-        let (mut node, mut marks) = setup.start(dir.path(), vec![(0, blueprint::<Ledger>(LedgerRules::default()))]);
+        let (mut node, mut facts) = setup.start(dir.path(), vec![(0, blueprint::<Ledger>(LedgerRules::default()))]);
         let inside = handle.clone();
         std::thread::spawn(move || assert!(inside.put(ask(2)))).join().unwrap();
-        marks.until_count("test.stored", 1).await;
-        let stored = of_kind(&marks.seen, "test.stored");
+        facts.until_count("test.stored", 1).await;
+        let stored = of_kind(&facts.seen, "test.stored");
         assert_eq!((stored[0].mark.number("id"), stored[0].mark.number("from")), (Some(2), Some(u64::from(LEDGER.0))));
         assert_eq!(node.stop().await, ExitStatus::Stopped);
         drop(node);
@@ -56,13 +56,13 @@ fn what_was_stored_is_there_after_a_restart_and_is_stored_once() {
             setup.incarnation = incarnation;
             let client = ClientPlan { first: 1, count: 20 * u64::from(incarnation), ..plan(0) };
             let (ledger, client) = (blueprint::<Ledger>(LedgerRules::default()), blueprint::<Client>(client));
-            let (mut node, mut marks) = setup.start(dir.path(), vec![(0, ledger), (1, client)]);
-            marks.until_count("test.answered", 20 * incarnation as usize).await;
+            let (mut node, mut facts) = setup.start(dir.path(), vec![(0, ledger), (1, client)]);
+            facts.until_count("test.answered", 20 * incarnation as usize).await;
             assert_eq!(node.stop().await, ExitStatus::Stopped);
-            let recovered = of_kind(&marks.seen, "test.recovered");
+            let recovered = of_kind(&facts.seen, "test.recovered");
             assert_eq!(recovered[0].mark.number("count"), Some(20 * u64::from(incarnation - 1)));
-            assert!(marks.seen.iter().all(|seen| seen.incarnation == incarnation));
-            stored.extend(marks.ids("test.stored"));
+            assert!(facts.seen.iter().all(|seen| seen.incarnation == incarnation));
+            stored.extend(facts.ids("test.stored"));
         }
         stored.sort_unstable();
         assert_eq!(stored, (1..=60).collect::<Vec<u64>>());
@@ -79,19 +79,19 @@ fn facts_are_in_program_order_and_precede_what_they_cause() {
             let setup = Setup { listen: listen.address(), ..Setup::new(&peers) };
             setup.start(dir.path(), vec![(id, blueprint)])
         };
-        let (_ledger, mut marks) = start(&ledger_port, 0, blueprint::<Ledger>(LedgerRules::default()));
-        let (client, mut client_marks) = start(&client_port, 1, blueprint::<Client>(plan(100)));
-        client_marks.until_count("test.answered", 100).await;
-        marks.until_count("test.stored", 100).await;
+        let (_ledger, mut facts) = start(&ledger_port, 0, blueprint::<Ledger>(LedgerRules::default()));
+        let (client, mut client_facts) = start(&client_port, 1, blueprint::<Client>(plan(100)));
+        client_facts.until_count("test.answered", 100).await;
+        facts.until_count("test.stored", 100).await;
         assert!(client.stats().count(Count::FramesSent) >= 100);
-        assert_eq!(marks.seen[0].mark.kind, "system.boot");
-        assert_eq!(marks.seen[1].mark.kind, "test.recovered");
-        for stream in [&marks.seen, &client_marks.seen] {
+        assert_eq!(facts.seen[0].mark.kind, "system.boot");
+        assert_eq!(facts.seen[1].mark.kind, "test.recovered");
+        for stream in [&facts.seen, &client_facts.seen] {
             assert!(stream.is_sorted_by_key(|seen| seen.at));
         }
-        for answered in of_kind(&client_marks.seen, "test.answered") {
+        for answered in of_kind(&client_facts.seen, "test.answered") {
             let id = answered.mark.number("id");
-            let stored = marks.seen.iter().find(|seen| seen.mark.kind == "test.stored" && seen.mark.number("id") == id);
+            let stored = facts.seen.iter().find(|seen| seen.mark.kind == "test.stored" && seen.mark.number("id") == id);
             assert!(stored.expect("an answer to something stored").at < answered.at);
         }
     });
@@ -103,15 +103,15 @@ fn a_halt_ends_the_process_with_its_reason() {
         let dir = TempDir::new().unwrap();
         let rules = LedgerRules { halt_at: Some(7), ..LedgerRules::default() };
         let processes = vec![(0, blueprint::<Ledger>(rules)), (1, blueprint::<Client>(plan(20)))];
-        let (mut node, mut marks) = Setup::new(&[]).start(dir.path(), processes);
+        let (mut node, mut facts) = Setup::new(&[]).start(dir.path(), processes);
         let (process, status) = node.ended().await;
         assert_eq!((process, &status), (LEDGER, &ExitStatus::Halted(Halt::new("asked to halt"))));
         assert_eq!(status.code(), 20);
-        marks.until_count("system.exit", 1).await;
-        let exit = of_kind(&marks.seen, "system.exit")[0];
+        facts.until_count("system.exit", 1).await;
+        let exit = of_kind(&facts.seen, "system.exit")[0];
         assert_eq!((exit.process, exit.mark.text("reason")), (LEDGER, Some("halt")));
-        assert!(!marks.ids("test.stored").contains(&7));
-        assert!(marks.ids("test.stored").len() >= 3, "what came before the halt was stored");
+        assert!(!facts.ids("test.stored").contains(&7));
+        assert!(facts.ids("test.stored").len() >= 3, "what came before the halt was stored");
     });
 }
 
@@ -122,10 +122,10 @@ fn a_panic_ends_only_its_process() {
         let rules = LedgerRules { panic_at: Some(3), ..LedgerRules::default() };
         let processes =
             vec![(0, blueprint::<Ledger>(rules)), (1, blueprint::<Client>(plan(20))), (2, blueprint::<Ticker>(()))];
-        let (mut node, mut marks) = Setup::new(&[]).start(dir.path(), processes);
+        let (mut node, mut facts) = Setup::new(&[]).start(dir.path(), processes);
         let (process, status) = node.ended().await;
         assert_eq!((process, status), (LEDGER, ExitStatus::Panicked("asked to panic".to_owned())));
-        marks.until_count("test.ticked", 3).await;
+        facts.until_count("test.ticked", 3).await;
     });
 }
 
@@ -134,7 +134,7 @@ fn an_actor_that_cannot_boot_halts() {
     in_system(async {
         let dir = TempDir::new().unwrap();
         std::fs::create_dir(dir.path().join("ledger.log")).unwrap();
-        let (mut node, _marks) =
+        let (mut node, _facts) =
             Setup::new(&[]).start(dir.path(), vec![(0, blueprint::<Ledger>(LedgerRules::default()))]);
         let (_, status) = node.ended().await;
         assert_eq!(status, ExitStatus::Halted(Halt::new("disk: is a directory (EISDIR)")));
@@ -195,13 +195,13 @@ impl Actor for Ticker {
 fn timers_are_replaced_cancelled_and_never_early() {
     in_system(async {
         let dir = TempDir::new().unwrap();
-        let (mut node, mut marks) = Setup::new(&[]).start(dir.path(), vec![(0, blueprint::<Ticker>(()))]);
-        marks
+        let (mut node, mut facts) = Setup::new(&[]).start(dir.path(), vec![(0, blueprint::<Ticker>(()))]);
+        facts
             .until("the replaced timer", |seen| seen.iter().any(|seen| seen.mark.text("tick") == Some("Replaced")))
             .await;
         assert_eq!(node.stop().await, ExitStatus::Stopped);
-        marks.until("everything", |_| true).await;
-        let ticked = of_kind(&marks.seen, "test.ticked");
+        facts.until("everything", |_| true).await;
+        let ticked = of_kind(&facts.seen, "test.ticked");
         let names: Vec<&str> = ticked.iter().filter_map(|seen| seen.mark.text("tick")).collect();
         let expected_early = ["Round", "Round", "Round", "AfterZero"];
         let early: Vec<&str> =
@@ -260,9 +260,9 @@ fn a_process_knows_itself_its_neighbours_and_its_own_randomness() {
         for incarnation in [1, 2, 2] {
             let mut setup = Setup::new(&[]);
             setup.incarnation = incarnation;
-            let (_node, mut marks) = setup.start(dir.path(), vec![(0, blueprint::<Curious>(()))]);
-            marks.until_count("test.learned", 1).await;
-            let learned = &of_kind(&marks.seen, "test.learned")[0].mark;
+            let (_node, mut facts) = setup.start(dir.path(), vec![(0, blueprint::<Curious>(()))]);
+            facts.until_count("test.learned", 1).await;
+            let learned = &of_kind(&facts.seen, "test.learned")[0].mark;
             for fact in ["alive", "init", "dead", "differ", "date", "quiet"] {
                 assert_eq!(learned.flag(fact), Some(true), "{fact}");
             }
@@ -330,7 +330,7 @@ mod gateway {
             let (dir, served) = (TempDir::new().unwrap(), Config::default());
             let processes =
                 vec![(0, blueprint::<Gateway>(Arc::clone(&served))), (1, blueprint::<Neighbour>(ProcessId(0)))];
-            let (mut node, _marks) = Setup::new(&[]).start(dir.path(), processes);
+            let (mut node, _facts) = Setup::new(&[]).start(dir.path(), processes);
             eventually("the request reaches the thread", || served.load(Ordering::Relaxed) == 2).await;
             assert_eq!(node.stop().await, ExitStatus::Stopped);
         });

@@ -1,7 +1,7 @@
 //! Turns the registers of a system call, or of a [private call](private), into a [`Syscall`].
 
 use super::arguments::{path, text};
-use super::memory::{GuestMark, Sink};
+use super::memory::{GuestFact, Sink};
 use super::remote::{Remote, Unprotect};
 use super::syscall::{EndCall, LibraryCall, NameCall, Start, StepCall, Syscall, ThreadCall, WakerCall};
 use super::{Registers, library, private, table};
@@ -34,7 +34,7 @@ unsafe fn private_call(&[number, a, b, c, d, ..]: &Registers) -> Syscall<'_> {
     unsafe {
         match number as i64 {
             private::SPAWN => Thread(ThreadCall::Spawn(Start::new(a, b, c))),
-            private::MARK => Syscall::Mark(GuestMark(&*(a as *const contract::Mark))),
+            private::FACT => Syscall::Fact(GuestFact(&*(a as *const contract::Fact))),
             private::NEXT_STEP => Step(StepCall::Next { has_more: a != 0 }),
             private::BEGIN_STEP => Step(StepCall::Begin),
             private::LABEL_STEP => Step(StepCall::Label { drawn: a as u64 }),

@@ -7,7 +7,7 @@
 use super::Errno;
 use super::copy::{copy_in, copy_out, string_len};
 use super::plain::{Plain, zeroed};
-use contract::Mark;
+use contract::Fact;
 use std::borrow::Cow;
 use std::marker::PhantomData;
 
@@ -186,14 +186,14 @@ impl Text<'_> {
 
 /// A fact in the program's memory. Handlers must not clone it: its `'static` names end when the process dies.
 #[derive(Clone, Copy)]
-pub(crate) struct GuestMark<'c>(pub(super) &'c Mark);
+pub(crate) struct GuestFact<'c>(pub(super) &'c Fact);
 
-impl GuestMark<'_> {
+impl GuestFact<'_> {
     /// A copy that shares no memory with the process.
-    pub fn to_mark(self) -> Mark {
-        let Mark { kind, facts } = self.0;
+    pub fn to_fact(self) -> Fact {
+        let Fact { kind, fields } = self.0;
         let owned = |name: &str| Cow::Owned(name.to_owned());
-        Mark { kind: owned(kind), facts: facts.iter().map(|(name, value)| (owned(name), value.clone())).collect() }
+        Fact { kind: owned(kind), fields: fields.iter().map(|(name, value)| (owned(name), value.clone())).collect() }
     }
 }
 

@@ -72,7 +72,7 @@ pub mod private {
     pub const SPAWN: i64 = 0x5000;
     /// The main function has returned this error.
     pub const FAIL: i64 = 0x5001;
-    pub const MARK: i64 = 0x5002;
+    pub const FACT: i64 = 0x5002;
     /// A message and a place. Returns only if the scenario expects the panic.
     pub const PANIC: i64 = 0x5003;
     /// A panic is about to unwind. Returns only if the scenario expects it.

@@ -3,7 +3,7 @@
 //! An argument that may be invalid is a `Result`, so that its handler reports errors in the order of Linux.
 
 use super::Errno;
-use super::memory::{GuestMark, In, Out, Sink, Source, Text, ValueResult};
+use super::memory::{GuestFact, In, Out, Sink, Source, Text, ValueResult};
 use super::messages::Batch;
 use super::plain::{Flock, SystemInfo};
 use libc::{epoll_event, itimerspec, pollfd, timespec};
@@ -27,7 +27,7 @@ pub(crate) enum Syscall<'c> {
     Metadata { file: FileRef<'c>, operation: MetadataCall<'c> },
     System(SystemCall<'c>),
     End(EndCall<'c>),
-    Mark(GuestMark<'c>),
+    Fact(GuestFact<'c>),
     Step(StepCall<'c>),
     Waker(WakerCall),
     Signal(super::signal::SignalCall<'c>),

@@ -8,7 +8,7 @@ use super::Os;
 use super::jobs::wait_after;
 use contract::plan::RoleKind;
 use contract::program::HEALTHY;
-use contract::{Duration, Mark};
+use contract::{Duration, Fact};
 
 const SET_UP_WAIT: Duration = Duration::from_secs(5);
 
@@ -42,7 +42,7 @@ impl Os {
 
     pub(super) fn report_health(&mut self) {
         if self.is_awaited() {
-            self.outside.mark(Mark::new(HEALTHY));
+            self.outside.mark(Fact::new(HEALTHY));
         }
     }
 }

@@ -15,7 +15,7 @@ use crate::setup::Command;
 use contract::history::{COMPLETE, INVOKE, Outcome};
 use contract::plan::RoleKind;
 use contract::program::{Application, FIRST_STEP_ID, Main};
-use contract::{Duration, Mark, ProcessId, Time, Value};
+use contract::{Duration, Fact, ProcessId, Time, Value};
 use scenario::template::fill_step;
 use scenario::{CHECKED, Handover, NodeLog};
 use std::collections::BTreeMap;
@@ -115,7 +115,7 @@ impl Os {
         } else if self.application().takes_steps() {
             self.begin_work();
         } else if !has_program && self.setup.kind == RoleKind::Workload {
-            self.outside.mark(Mark::new("workload.done"));
+            self.outside.mark(Fact::new("workload.done"));
         }
         if has_program {
             return Some(self.setup.command());
@@ -208,7 +208,7 @@ impl Os {
         match self.wait_for_step(pause) {
             // A listed step that is late still gets an event of its own.
             Some(wait) => self.jobs.phase = Phase::Pause(self.outside.now + wait.max(nth_wait(&PAUSES, 0))),
-            None => self.outside.mark(Mark::new("workload.done")),
+            None => self.outside.mark(Fact::new("workload.done")),
         }
     }
 
@@ -262,7 +262,7 @@ impl Os {
         let command = self.step_command(id, draws);
         self.outside.describe_step(step, &Vec::from_iter(command.split_whitespace()).join(" "));
         self.invoke_step(id);
-        self.outside.mark(Mark::new("delivery.sent").with("message", id.to_string()));
+        self.outside.mark(Fact::new("delivery.sent").with("message", id.to_string()));
         Job::Step { id, command, failures: 0 }
     }
 
@@ -273,7 +273,7 @@ impl Os {
     }
 
     fn invoke_step(&mut self, id: u64) {
-        self.outside.mark(Mark::new(INVOKE).with("id", id).with("action", "step").with("input", id));
+        self.outside.mark(Fact::new(INVOKE).with("id", id).with("action", "step").with("input", id));
     }
 
     /// Keeps the output of a final check or a script.
@@ -355,11 +355,11 @@ impl Os {
         if let Some(refusal) = refusal {
             self.print(format!("stormproof: step {id} is not acknowledged: {refusal}\n").as_bytes());
         } else if self.application().acknowledges {
-            self.outside.mark(Mark::new("delivery.acked").with("message", id.to_string()));
+            self.outside.mark(Fact::new("delivery.acked").with("message", id.to_string()));
         }
         NodeLog::update(self.setup.me, |log| log.note_step(refusal.map(Refusal::to_string)));
         let outcome = if refusal.is_some() { Outcome::Unknown } else { Outcome::Ok };
-        let completed = Mark::new(COMPLETE).with("id", id).with("outcome", outcome.word());
+        let completed = Fact::new(COMPLETE).with("id", id).with("outcome", outcome.word());
         self.outside.mark(completed.with("output", Value::List(Vec::new())));
         let mut pause = nth_wait(&PAUSES, self.entropy.below(PAUSES.len()));
         // A new step takes its place, so that a server that never comes back stalls the run.
@@ -373,17 +373,17 @@ impl Os {
     }
 
     fn report_final_check(&mut self, attempt: &Attempt, failure: Option<String>) {
-        let mark = if let Some(status) = failure {
+        let fact = if let Some(status) = failure {
             let log = String::from_utf8_lossy(&attempt.log);
             let why = [vec![status.clone()], error_lines(&log)].concat().join("; ");
-            Mark::new(CHECKED).with("why", why).with("shape", error_shape(&log).unwrap_or(status))
+            Fact::new(CHECKED).with("why", why).with("shape", error_shape(&log).unwrap_or(status))
         } else {
             let printed = String::from_utf8_lossy(&attempt.printed);
             let lines = printed.trim_start_matches('\u{feff}').lines().map(str::trim);
             let lines = lines.filter(|line| !line.is_empty() && !super::reports::is_sdk_greeting(line));
-            let mark = Mark::new(CHECKED).with("lines", Value::List(lines.map(Value::from).collect()));
-            if attempt.replies.has_remote_peer { mark.with("remote", true) } else { mark }
+            let fact = Fact::new(CHECKED).with("lines", Value::List(lines.map(Value::from).collect()));
+            if attempt.replies.has_remote_peer { fact.with("remote", true) } else { fact }
         };
-        self.outside.mark(mark);
+        self.outside.mark(fact);
     }
 }

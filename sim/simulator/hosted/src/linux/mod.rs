@@ -464,8 +464,8 @@ impl Os {
             Syscall::Metadata { file, operation } => self.metadata_call(file, operation),
             Syscall::System(operation) => self.system_call(operation),
             Syscall::End(operation) => self.end_call(operation),
-            Syscall::Mark(mark) => {
-                self.outside.mark(mark.to_mark());
+            Syscall::Fact(fact) => {
+                self.outside.mark(fact.to_fact());
                 Ok(0)
             }
             Syscall::Step(_) | Syscall::Waker(_) => unreachable!("`attempt` answers it"),

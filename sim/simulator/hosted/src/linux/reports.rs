@@ -102,18 +102,18 @@ impl Os {
                 self.outside.tell_machine(|machine| machine.claim(Claim::SetupComplete));
             }
             Ok(None) => {}
-            Ok(Some(mark)) => {
+            Ok(Some(fact)) => {
                 if let Some(step) = self.steps.take_undescribed() {
-                    let words = match (mark.text("action"), mark.get("input")) {
-                        (Some(action), Some(input)) if mark.kind == INVOKE => format!("{action} {input}"),
-                        _ => mark.to_string(),
+                    let words = match (fact.text("action"), fact.get("input")) {
+                        (Some(action), Some(input)) if fact.kind == INVOKE => format!("{action} {input}"),
+                        _ => fact.to_string(),
                     };
                     self.outside.describe_step(step, &words[..words.floor_char_boundary(SHOWN_BYTES)]);
                 }
-                if mark.kind == COMPLETE {
+                if fact.kind == COMPLETE {
                     self.note_operation();
                 }
-                self.outside.mark(mark);
+                self.outside.mark(fact);
             }
             Err(why) => {
                 let shown =

@@ -104,7 +104,7 @@ impl Os {
             | Syscall::Data { .. }
             | Syscall::Copy(_)
             | Syscall::WriteWithFlags { .. }
-            | Syscall::Mark(_) => Effect::Work,
+            | Syscall::Fact(_) => Effect::Work,
             _ => Effect::Neither,
         }
     }

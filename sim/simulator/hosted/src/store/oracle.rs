@@ -36,7 +36,7 @@ impl Oracle for Commits {
             Fact::Began { batch, puts, deletes } => history.begin(batch, puts, deletes, seen.event),
             Fact::Committed { batch, durable } => {
                 if !history.acknowledge(batch, durable, seen.event) {
-                    return Err(Self::invalid_mark(seen, "this batch is not in progress"));
+                    return Err(Self::invalid_fact(seen, "this batch is not in progress"));
                 }
             }
             Fact::Found { keys, batches } => history.check(&keys.into_iter().zip(batches).collect())?,

@@ -8,14 +8,13 @@ use super::mix::{Config, Kind, Weights};
 use super::session::Session;
 use crate::outside::WATCH_DISK;
 use crate::{Result, choose, mark, report, steps};
-use contract::Mark;
 use contract::history::{Done, Op, Outcome};
 
 #[allow(clippy::needless_pass_by_value, reason = "a role's function owns its configuration")]
 pub fn run<S: Store>(config: Config) -> Result {
     if config.mix.is_on() {
         config.mix.install();
-        mark(&Mark::new(WATCH_DISK));
+        mark(&contract::Fact::new(WATCH_DISK));
         report(Fact::Promises {
             survives_close: S::BUFFERED >= Survives::Close,
             survives_crash: S::BUFFERED >= Survives::Crash,
@@ -33,7 +32,7 @@ fn work<S: Store>(config: &Config) -> Result {
         // Faults keep pace with operations, and a sweep reports how many of them met one.
         let operation = config.mix.is_on().then(|| step.label());
         if let Some(id) = operation {
-            mark(&Op { id, action: "step", input: step.id.into() }.into_mark());
+            mark(&Op { id, action: "step", input: step.id.into() }.into_fact());
         }
         let done = match kind {
             Kind::Reopen => {
@@ -54,7 +53,7 @@ fn work<S: Store>(config: &Config) -> Result {
         };
         if let Some(id) = operation {
             let outcome = if done.is_ok() { Outcome::Ok } else { Outcome::Unknown };
-            mark(&Done { id, outcome, output: step.id.into() }.into_mark());
+            mark(&Done { id, outcome, output: step.id.into() }.into_fact());
         }
         match done {
             Err(error) if error.is::<Unsupported>() => weights.remove(kind),

@@ -1,6 +1,6 @@
 //! Runs single seeds of a test, and collects what its programs say.
 
-use contract::{Mark, mark};
+use contract::{Fact, mark};
 use hosted::Sim;
 use scenario::Scenario;
 use scenario::engine::{End, Ended};
@@ -22,7 +22,7 @@ pub fn ended(sim: &Sim, seed: u64) -> Ended {
 pub fn said(sim: &Sim, seed: u64) -> Vec<String> {
     let Ended { end, history, waits, .. } = ended(sim, seed);
     assert_eq!(end, End::Converged, "seed {seed}: {waits:?}");
-    let text = |mark: &Mark| mark.text("what").filter(|_| mark.kind == "test.said").map(str::to_owned);
+    let text = |fact: &Fact| fact.text("what").filter(|_| fact.kind == "test.said").map(str::to_owned);
     history.iter().filter_map(|seen| text(&seen.mark)).collect()
 }
 

@@ -7,7 +7,7 @@ use contract::host::{Identity, Liveness};
 use contract::machine::{DiskTiming, Machine, Notice};
 use contract::plan::Role;
 use contract::timer::Alarm;
-use contract::{Duration, Halt, Host, Mark, NodeId, Open, Payload, Pid, ProcessId, Time, Wall, mark};
+use contract::{Duration, Fact, Halt, Host, NodeId, Open, Payload, Pid, ProcessId, Time, Wall, mark};
 use explain::{Report, Story};
 use hosted::Sim;
 use scenario::Scenario;
@@ -195,8 +195,8 @@ impl Host for Bare<'_> {
     fn storage(&mut self) -> &mut dyn Storage {
         self.0.storage()
     }
-    fn mark(&mut self, mark: Mark) {
-        self.0.mark(mark);
+    fn mark(&mut self, fact: Fact) {
+        self.0.mark(fact);
     }
     fn choose(&mut self, site: &'static str) -> bool {
         self.0.choose(site)

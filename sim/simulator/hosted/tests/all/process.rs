@@ -169,8 +169,8 @@ fn tracing_events_with_a_fact_become_facts() {
             .join()
             .unwrap();
     };
-    let marks: Vec<String> = ended(&alone(program), 0).history.iter().map(|seen| seen.mark.to_string()).collect();
-    let facts: Vec<&String> = marks.iter().filter(|mark| mark.contains("key")).collect();
+    let facts: Vec<String> = ended(&alone(program), 0).history.iter().map(|seen| seen.mark.to_string()).collect();
+    let facts: Vec<&String> = facts.iter().filter(|fact| fact.contains("key")).collect();
     assert_eq!(facts, [r#"shop.opened keys=[1 2] key=3 name="a""#]);
 }
 

@@ -121,7 +121,7 @@ impl FaultSpec {
     }
 
     /// The kind of fact that each occurrence waits for.
-    pub fn awaited_mark(&self) -> Option<&str> {
+    pub fn awaited_fact(&self) -> Option<&str> {
         self.fault()?.after.as_deref()
     }
 

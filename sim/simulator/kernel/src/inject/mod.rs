@@ -111,8 +111,8 @@ impl World {
             return;
         }
         let spec = &Arc::clone(&self.slots)[slot];
-        let awaits_mark = spec.awaited_mark().is_some();
-        let Some(number) = self.faults.begin(slot, awaits_mark) else { return };
+        let awaits_fact = spec.awaited_fact().is_some();
+        let Some(number) = self.faults.begin(slot, awaits_fact) else { return };
         // A skipped occurrence is drawn too, so that the later ones keep their times.
         let mut occurrence = self.draw_occurrence(slot, number);
         if let Some(process) = self.faults.triggered_by(slot) {
@@ -132,7 +132,7 @@ impl World {
         if number < spec.limit {
             // A fault that waits for a fact is armed before its victim is back, to catch the first fact
             // after the restart.
-            let wait = if awaits_mark { gap.max(lasts.saturating_sub(1)) } else { lasts + gap };
+            let wait = if awaits_fact { gap.max(lasts.saturating_sub(1)) } else { lasts + gap };
             self.schedule_occurrence(slot, self.now + wait.max(1));
             self.await_operations(slot, self.now + lasts);
         }
@@ -304,7 +304,7 @@ impl World {
         }
         let node = self.topology.node_of(process);
         for (slot, spec) in Arc::clone(&self.slots).iter().enumerate() {
-            let is_awaited = spec.awaited_mark() == Some(kind) && spec.targets.contains(&node);
+            let is_awaited = spec.awaited_fact() == Some(kind) && spec.targets.contains(&node);
             if !is_awaited || !self.faults.trigger(slot, process) {
                 continue;
             }

@@ -11,7 +11,7 @@ use crate::world::World;
 use contract::history::{COMPLETE, INVOKE, Outcome};
 use contract::plan::RoleKind;
 use contract::program::WORKING;
-use contract::{Mark, NodeId, ProcessId};
+use contract::{Fact, NodeId, ProcessId};
 
 /// A hastened occurrence begins within `2^n` nanoseconds of its operation, with `n` between these: 65 µs to 67 ms.
 const DELAY_OCTAVES: (u64, u64) = (16, 26);
@@ -35,35 +35,35 @@ impl World {
     }
 
     /// Looks at a fact that `process` makes at the time `at`.
-    pub(crate) fn follow_work(&mut self, process: ProcessId, mark: &Mark, at: u64) {
+    pub(crate) fn follow_work(&mut self, process: ProcessId, fact: &Fact, at: u64) {
         if let Some(servers) = &mut self.servers {
-            servers.follow_mark(process, mark);
-            self.follow_start(self.topology.node_of(process), &mark.kind, at.max(self.now));
+            servers.follow_fact(process, fact);
+            self.follow_start(self.topology.node_of(process), &fact.kind, at.max(self.now));
         }
-        if self.work.held_faults.is_some() && is_success(mark) {
+        if self.work.held_faults.is_some() && is_success(fact) {
             self.release_faults(process, at.max(self.now));
         }
-        if mark.kind == INVOKE {
+        if fact.kind == INVOKE {
             self.work.counts_messages = false;
             if self.faults.active().any(|victims| !victims.is_empty()) {
                 self.work.under_faults += 1;
             } else if self.faults.is_active() {
-                self.work.undisturbed.extend(mark.number("id"));
+                self.work.undisturbed.extend(fact.number("id"));
             }
-            self.keep_pace(at.max(self.now), mark.number("id"));
+            self.keep_pace(at.max(self.now), fact.number("id"));
             self.follow_own_step(process);
-        } else if mark.kind == WORKING {
+        } else if fact.kind == WORKING {
             self.keep_pace(at.max(self.now), None);
             self.follow_own_step(process);
-        } else if mark.kind == COMPLETE {
-            if let Some(id) = mark.number("id") {
+        } else if fact.kind == COMPLETE {
+            if let Some(id) = fact.number("id") {
                 self.work.undisturbed.remove(&id);
             }
             self.follow_own_acknowledgement(process, at);
-            if self.work.is_bootstrapping && mark.text("outcome") == Some(Outcome::Ok.word()) {
+            if self.work.is_bootstrapping && fact.text("outcome") == Some(Outcome::Ok.word()) {
                 self.work.succeed(self.plan.processes[process.0 as usize].node);
             }
-        } else if self.work.counts_messages && !mark.kind.starts_with("system.") && !self.has_clients() {
+        } else if self.work.counts_messages && !fact.kind.starts_with("system.") && !self.has_clients() {
             self.keep_pace(at.max(self.now), None);
         }
     }

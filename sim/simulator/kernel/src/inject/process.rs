@@ -12,7 +12,7 @@ use crate::world::World;
 use contract::machine::Notice;
 use contract::time::nanos;
 use contract::timer::Alarm;
-use contract::{Mark, NodeId, Payload, ProcessId};
+use contract::{Fact, NodeId, Payload, ProcessId};
 use rand_chacha::ChaCha8Rng;
 use rand_core::Rng;
 use std::sync::Arc;
@@ -168,7 +168,7 @@ impl World {
         self.release(victim);
         if was_up {
             let event = self.trace.push(self.now, Record::of_process(What::Crash, victim, incarnation));
-            self.mark_exit(victim, self.now, event, Mark::new("system.exit").with("reason", reason));
+            self.mark_exit(victim, self.now, event, Fact::new("system.exit").with("reason", reason));
         }
         self.queue.push(self.now + down_for, Event::Boot { process: victim, after: incarnation });
     }
@@ -212,7 +212,7 @@ impl World {
         if let Some(tmpfs) = &mut self.nodes[state.node].tmpfs {
             tmpfs.files.cut(victim, now);
         }
-        self.marks.cut(victim, now);
+        self.facts.cut(victim, now);
         self.work.bookmarks.cut(victim, now);
         self.queue.revise(|_, event| match event {
             Event::Message(message) if message.from == victim && message.sent > now => Revision::Drop,
@@ -370,7 +370,7 @@ impl World {
             Event::Boot { process: other, .. } if *other == process => Revision::Move(moved(time)),
             _ => Revision::Keep,
         });
-        self.marks.shift(process, now, moved);
+        self.facts.shift(process, now, moved);
         self.work.bookmarks.shift(process, now, moved);
         self.shift_socket_changes(process, moved);
     }

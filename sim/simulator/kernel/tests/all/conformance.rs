@@ -47,9 +47,9 @@ fn a_host_that_loses_all_messages_fails_every_case_with_messages() {
 fn run(case: &Case, world: &mut World, timeout: Duration) -> Result<(), String> {
     let mut run = Run::of(case);
     while world.now() < Time(0) + timeout {
-        let mut marks = Vec::new();
-        world.take_marks(&mut marks);
-        match run.see(&marks)? {
+        let mut facts = Vec::new();
+        world.take_facts(&mut facts);
+        match run.see(&facts)? {
             Next::Passed => return Ok(()),
             Next::Strike(injection) => apply(case, injection, world),
             Next::Wait => drop(world.run_until(Time(world.now().0 + LOOK))),

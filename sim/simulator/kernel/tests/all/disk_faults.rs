@@ -27,10 +27,10 @@ fn world(faults: Vec<FaultSpec>, seed: u64) -> World {
 
 /// Runs up to `until` and returns the new errors of the affected probe.
 fn errors(world: &mut World, until: u64) -> Vec<String> {
-    let mut marks: Vec<Observed> = Vec::new();
+    let mut facts: Vec<Observed> = Vec::new();
     world.run_until(Time(until));
-    world.take_marks(&mut marks);
-    let faulty = marks.into_iter().filter(|seen| seen.process.0 == 0 && seen.mark.kind == "probe.error");
+    world.take_facts(&mut facts);
+    let faulty = facts.into_iter().filter(|seen| seen.process.0 == 0 && seen.mark.kind == "probe.error");
     faulty.filter_map(|seen| seen.mark.text("error").map(str::to_owned)).collect()
 }
 
@@ -75,10 +75,10 @@ fn a_disk_that_hangs_is_repaired_with_its_calls() {
     let spec = with_chance(fault(FaultKind::HungDisk, 500), 1_000_000);
     let mut world = world(vec![spec], 1);
     let rounds = |world: &mut World, until| {
-        let mut marks = Vec::new();
+        let mut facts = Vec::new();
         world.run_until(Time(until));
-        world.take_marks(&mut marks);
-        marks.iter().filter(|seen| seen.process.0 == 0 && seen.mark.kind == "probe.round").count()
+        world.take_facts(&mut facts);
+        facts.iter().filter(|seen| seen.process.0 == 0 && seen.mark.kind == "probe.round").count()
     };
     rounds(&mut world, 2 * SECOND);
     assert_eq!(rounds(&mut world, 10 * SECOND), 0, "its first call under the fault does not return");
@@ -96,14 +96,14 @@ fn a_disk_that_hangs_outside_the_core_hangs_for_ever() {
     });
     assert!(injected_at.is_some(), "it begins at second 1, and no call has met it yet");
     world.heal_core(&[NodeId(1)]);
-    let mut marks = Vec::new();
+    let mut facts = Vec::new();
     world.run_until(Time(2 * SECOND));
-    world.take_marks(&mut marks);
-    marks.clear();
+    world.take_facts(&mut facts);
+    facts.clear();
     world.run_until(Time(60 * SECOND));
-    world.take_marks(&mut marks);
-    assert!(marks.iter().all(|seen| seen.process.0 != 0), "no call returns");
-    assert!(marks.iter().filter(|seen| seen.process.0 == 1 && seen.mark.kind == "probe.round").count() > 2_000);
+    world.take_facts(&mut facts);
+    assert!(facts.iter().all(|seen| seen.process.0 != 0), "no call returns");
+    assert!(facts.iter().filter(|seen| seen.process.0 == 1 && seen.mark.kind == "probe.round").count() > 2_000);
 }
 
 #[test]

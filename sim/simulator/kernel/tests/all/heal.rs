@@ -26,16 +26,16 @@ fn healed(spec: FaultSpec, core: &[u32], heal_at: u64) -> (World, Vec<Observed>)
     world.run_until(Time(heal_at));
     world.heal_core(&nodes(core));
     world.run_until(Time(heal_at + 2 * SECOND));
-    let mut marks = Vec::new();
-    world.take_marks(&mut marks);
-    marks.clear();
+    let mut facts = Vec::new();
+    world.take_facts(&mut facts);
+    facts.clear();
     world.run_until(Time(heal_at + 22 * SECOND));
-    world.take_marks(&mut marks);
-    (world, marks)
+    world.take_facts(&mut facts);
+    (world, facts)
 }
 
-fn count(marks: &[Observed], process: u32, kind: &str) -> usize {
-    marks.iter().filter(|seen| seen.process.0 == process && seen.mark.kind == kind).count()
+fn count(facts: &[Observed], process: u32, kind: &str) -> usize {
+    facts.iter().filter(|seen| seen.process.0 == process && seen.mark.kind == kind).count()
 }
 
 /// In the middle of the occurrence.
@@ -67,11 +67,11 @@ fn a_world_that_is_whole_around_its_core_runs_like_a_fully_healed_one() {
 #[test]
 fn a_cut_around_a_node_outside_stays_for_ever_and_no_other_link_is_touched() {
     for kind in [FaultKind::Partition, FaultKind::Loss, FaultKind::Clog] {
-        let (world, marks) = healed(fault(kind), &[0, 1, 3, 4], MIDST);
-        let heard: Vec<usize> = (0..5).map(|process| count(&marks, process, "probe.heard")).collect();
+        let (world, facts) = healed(fault(kind), &[0, 1, 3, 4], MIDST);
+        let heard: Vec<usize> = (0..5).map(|process| count(&facts, process, "probe.heard")).collect();
         assert_eq!((heard[2], heard[3]), (0, 0), "{kind:?}: from 1 to 2, and from 2 to 3");
         assert!([0, 1, 4].iter().all(|process| heard[*process] > 600), "{kind:?}: {heard:?}");
-        assert!((0..5).all(|process| count(&marks, process, "probe.round") > 600), "{kind:?}: nobody is down");
+        assert!((0..5).all(|process| count(&facts, process, "probe.round") > 600), "{kind:?}: nobody is down");
         let traffic = world.traffic(Time(MIDST + 2 * SECOND));
         assert!(traffic.iter().any(|it| (it.from.0, it.to.0) == (1, 2) && it.lost + it.held > 100), "{kind:?}");
         let why = world.obstacle(contract::ProcessId(1), contract::ProcessId(2)).expect("something is in the way");
@@ -83,20 +83,20 @@ fn a_cut_around_a_node_outside_stays_for_ever_and_no_other_link_is_touched() {
 #[test]
 fn a_cut_around_a_node_inside_stays_only_towards_the_nodes_outside() {
     for kind in [FaultKind::Partition, FaultKind::Loss] {
-        let (_, marks) = healed(fault(kind), &[0, 1, 2], MIDST);
-        assert!(count(&marks, 2, "probe.heard") > 600, "{kind:?}: 1 reaches 2, both are sound");
-        assert_eq!(count(&marks, 3, "probe.heard"), 0, "{kind:?}: 2 does not reach 3, which stays broken");
-        assert!(count(&marks, 4, "probe.heard") > 600, "{kind:?}: 3 reaches 4: nothing new breaks");
+        let (_, facts) = healed(fault(kind), &[0, 1, 2], MIDST);
+        assert!(count(&facts, 2, "probe.heard") > 600, "{kind:?}: 1 reaches 2, both are sound");
+        assert_eq!(count(&facts, 3, "probe.heard"), 0, "{kind:?}: 2 does not reach 3, which stays broken");
+        assert!(count(&facts, 4, "probe.heard") > 600, "{kind:?}: 3 reaches 4: nothing new breaks");
     }
 }
 
 #[test]
 fn with_everybody_in_the_core_nothing_stays() {
     for kind in FaultKind::on_fixed_machines() {
-        let (world, marks) = healed(fault(kind), &[0, 1, 2, 3, 4], MIDST);
+        let (world, facts) = healed(fault(kind), &[0, 1, 2, 3, 4], MIDST);
         for process in 0..5 {
-            assert!(count(&marks, process, "probe.heard") > 600, "{kind:?}: {:?}", world.waiting());
-            assert_eq!(count(&marks, process, "probe.error"), 0, "{kind:?}");
+            assert!(count(&facts, process, "probe.heard") > 600, "{kind:?}: {:?}", world.waiting());
+            assert_eq!(count(&facts, process, "probe.error"), 0, "{kind:?}");
         }
         assert!(world.waiting().iter().all(|line| line.contains("busy")), "{kind:?}: {:?}", world.waiting());
     }
@@ -105,13 +105,13 @@ fn with_everybody_in_the_core_nothing_stays() {
 #[test]
 fn what_is_down_outside_stays_down_and_what_is_down_inside_starts() {
     for kind in [FaultKind::ProcessCrash, FaultKind::PowerLoss] {
-        let (world, marks) = healed(fault(kind), &[0, 1, 3, 4], MIDST);
+        let (world, facts) = healed(fault(kind), &[0, 1, 3, 4], MIDST);
         let down = world.waiting().iter().any(|line| line.contains("probe-2") && line.contains("is down"));
         assert!(down, "{kind:?}: the crash has happened, even if it was deferred: {:?}", world.waiting());
-        assert!(marks.iter().all(|seen| seen.process.0 != 2), "{kind:?}");
-        assert_eq!(count(&marks, 3, "probe.heard"), 0);
-        let (_, marks) = healed(fault(kind), &[2], MIDST);
-        assert!(count(&marks, 2, "probe.round") > 600, "{kind:?}");
+        assert!(facts.iter().all(|seen| seen.process.0 != 2), "{kind:?}");
+        assert_eq!(count(&facts, 3, "probe.heard"), 0);
+        let (_, facts) = healed(fault(kind), &[2], MIDST);
+        assert!(count(&facts, 2, "probe.round") > 600, "{kind:?}");
     }
 }
 
@@ -119,29 +119,29 @@ fn what_is_down_outside_stays_down_and_what_is_down_inside_starts() {
 fn what_stands_still_outside_stands_still_and_what_does_inside_resumes() {
     // Heals at many moments. Some are within a handler's span, whose other effects must not happen either.
     for moment in (0..40).map(|step| SECOND + step * 47_000_000) {
-        let (world, marks) = healed(fault(FaultKind::Pause), &[0, 1, 3, 4], moment + 1);
-        assert!(marks.iter().all(|seen| seen.process.0 != 2), "healed at {moment}");
+        let (world, facts) = healed(fault(FaultKind::Pause), &[0, 1, 3, 4], moment + 1);
+        assert!(facts.iter().all(|seen| seen.process.0 != 2), "healed at {moment}");
         assert!(world.waiting().iter().any(|line| line.contains("probe-2")), "healed at {moment}");
         let held = world.traffic(Time(moment + 2 * SECOND)).into_iter().find(|it| it.to.0 == 2).map(|it| it.held);
         assert!(held.is_some_and(|held| held > 600), "what is sent to it waits: {held:?}");
     }
-    let (_, marks) = healed(fault(FaultKind::Pause), &[2], MIDST);
-    assert!(count(&marks, 2, "probe.round") > 600);
+    let (_, facts) = healed(fault(FaultKind::Pause), &[2], MIDST);
+    assert!(count(&facts, 2, "probe.round") > 600);
 }
 
 #[test]
 fn disk_faults_and_wrong_clocks_stay_outside_and_end_inside() {
     for (kind, inside) in [(FaultKind::DiskError, false), (FaultKind::ReadOnly, false), (FaultKind::DiskError, true)] {
         let core: &[u32] = if inside { &[0, 1, 2, 3, 4] } else { &[0, 1, 3, 4] };
-        let (_, marks) = healed(fault(kind), core, MIDST);
-        assert_eq!(count(&marks, 2, "probe.error") > 300, !inside, "{kind:?}");
-        assert!([0, 1, 3, 4].iter().all(|process| count(&marks, *process, "probe.error") == 0), "{kind:?}");
+        let (_, facts) = healed(fault(kind), core, MIDST);
+        assert_eq!(count(&facts, 2, "probe.error") > 300, !inside, "{kind:?}");
+        assert!([0, 1, 3, 4].iter().all(|process| count(&facts, *process, "probe.error") == 0), "{kind:?}");
     }
     for core in [&[0, 1, 3, 4][..], &[2]] {
         let amount = Span::exactly(Duration::from_secs(3_600));
-        let (_, marks) = healed(with_amount(fault(FaultKind::ClockSkew), amount), core, MIDST);
+        let (_, facts) = healed(with_amount(fault(FaultKind::ClockSkew), amount), core, MIDST);
         let dates = |process: u32| {
-            let rounds = marks.iter().filter(move |seen| seen.process.0 == process && seen.mark.kind == "probe.round");
+            let rounds = facts.iter().filter(move |seen| seen.process.0 == process && seen.mark.kind == "probe.round");
             rounds.filter_map(|seen| Some((seen.mark.number("wall")?, seen.at.0)))
         };
         let epoch = dates(0).next().map(|(wall, at)| wall - at).expect("the first probe has rounds");
@@ -155,8 +155,8 @@ fn a_process_outside_the_core_still_starts_for_the_first_time_unless_a_fault_pre
     for kind in [FaultKind::PowerLoss, FaultKind::Pause] {
         // With this scope and no limit, a power loss waits neither for an effect of its victim nor for its start.
         let at_once = FaultSpec { every: Span::exactly(Duration::from_nanos(1)), scope: Scope::All, ..fault(kind) };
-        let (_, marks) = healed(at_once, &[0], 2);
-        let running: Vec<u32> = (0..5).filter(|process| count(&marks, *process, "probe.round") > 0).collect();
+        let (_, facts) = healed(at_once, &[0], 2);
+        let running: Vec<u32> = (0..5).filter(|process| count(&facts, *process, "probe.round") > 0).collect();
         assert_eq!(running, [0, 1, 3, 4], "{kind:?}");
     }
 }
@@ -177,19 +177,19 @@ fn nothing_breaks_after_healing_whatever_was_broken_before() {
         world.heal_core(&nodes(&core));
         // Messages that were held back before healing arrive within the length of the longest occurrence.
         world.run_until(Time(world.now().0 + 60 * SECOND));
-        let mut marks = Vec::new();
-        world.take_marks(&mut marks);
-        marks.clear();
+        let mut facts = Vec::new();
+        world.take_facts(&mut facts);
+        facts.clear();
         world.run_until(Time(world.now().0 + 10 * SECOND));
-        world.take_marks(&mut marks);
+        world.take_facts(&mut facts);
         for &node in &core {
-            let error = marks.iter().find(|seen| seen.process.0 == node && seen.mark.kind == "probe.error");
+            let error = facts.iter().find(|seen| seen.process.0 == node && seen.mark.kind == "probe.error");
             let context = || format!("seed {seed}, core {core:?}, node {node}: {error:?}, {:?}", world.waiting());
-            assert!(count(&marks, node, "probe.round") > 250, "{}", context());
-            assert_eq!(count(&marks, node, "probe.error"), 0, "{}", context());
+            assert!(count(&facts, node, "probe.round") > 250, "{}", context());
+            assert_eq!(count(&facts, node, "probe.error"), 0, "{}", context());
             let sender = (node + 4) % 5;
             if core.contains(&sender) {
-                assert!(count(&marks, node, "probe.heard") > 250, "{}", context());
+                assert!(count(&facts, node, "probe.heard") > 250, "{}", context());
             }
         }
         assert_eq!(occurrences(&world), before, "seed {seed}");
@@ -217,11 +217,11 @@ fn healing_is_healing_the_core_of_everybody_and_copies_go_the_same_way() {
 
 #[test]
 fn latencies_are_at_their_least_after_healing() {
-    let (_, marks) = healed(fault(FaultKind::DelayTail), &[0, 1, 2, 3, 4], MIDST);
-    let sent = marks.iter().filter(|seen| seen.process.0 == 1 && seen.mark.kind == "probe.round");
+    let (_, facts) = healed(fault(FaultKind::DelayTail), &[0, 1, 2, 3, 4], MIDST);
+    let sent = facts.iter().filter(|seen| seen.process.0 == 1 && seen.mark.kind == "probe.round");
     let sent: std::collections::BTreeMap<u64, Time> =
         sent.filter_map(|seen| Some((seen.mark.number("serial")?, seen.at))).collect();
-    let heard = marks.iter().filter(|seen| seen.process.0 == 2 && seen.mark.kind == "probe.heard");
+    let heard = facts.iter().filter(|seen| seen.process.0 == 2 && seen.mark.kind == "probe.heard");
     let mut judged = 0;
     for seen in heard {
         let Some(sent) = seen.mark.number("serial").and_then(|serial| sent.get(&serial)) else { continue };

@@ -55,16 +55,16 @@ fn taken_by<A: Actor<Config = ()>>() -> usize {
         |id| ProcessPlan { name: format!("node-{id}/main"), node: NodeId(id), blueprint: blueprint::<Old>(()) };
     let mut plan = Plan { nodes: vec![node(0), node(1)], processes: vec![process(0), process(1)], ..Plan::default() };
     plan.other_builds.insert(ProcessId(0), blueprint::<A>(()));
-    let (plan, mut marks) = (Arc::new(plan), Vec::new());
+    let (plan, mut facts) = (Arc::new(plan), Vec::new());
     let settings = Settings { faults: vec![FaultKind::VersionSkew.usual(vec![NodeId(0)])], ..Settings::default() };
     for seed in 0..10 {
         let mut world = World::new(Arc::clone(&plan), &settings, seed);
         world.run_until(Time::ZERO + Duration::from_secs(120));
-        world.take_marks(&mut marks);
+        world.take_facts(&mut facts);
     }
-    marks.retain(|seen| &*seen.mark.kind == "paid");
-    assert!(marks.iter().all(|seen| seen.mark.number("amount") == Some(100)), "a payment was misread");
-    marks.iter().filter(|seen| seen.mark.text("build") != Some("Old")).count()
+    facts.retain(|seen| &*seen.mark.kind == "paid");
+    assert!(facts.iter().all(|seen| seen.mark.number("amount") == Some(100)), "a payment was misread");
+    facts.iter().filter(|seen| seen.mark.text("build") != Some("Old")).count()
 }
 
 #[test]

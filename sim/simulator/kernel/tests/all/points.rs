@@ -4,7 +4,7 @@ use crate::probe::{Inbox, Note};
 use contract::cell::blueprint;
 use contract::history::INVOKE;
 use contract::plan::{Directory, NodePlan, Plan, ProcessPlan, RoleKind};
-use contract::{Actor, Context, Duration, Halt, Mark, NodeId, Open, ProcessId, Time};
+use contract::{Actor, Context, Duration, Fact, Halt, NodeId, Open, ProcessId, Time};
 use kernel::FaultKind::{PowerLoss, ProcessCrash};
 use kernel::{EffectKind, FaultKind, FaultSpec, SHARES, Settings, Span, World};
 use std::collections::BTreeSet;
@@ -66,7 +66,7 @@ impl Actor for Shop {
             Role::Client { sends_id } if self.steps < STEPS => {
                 self.steps += 1;
                 let id = 7_000_000 + self.steps;
-                ctx.mark(Mark::new(INVOKE).with("id", id));
+                ctx.mark(Fact::new(INVOKE).with("id", id));
                 let order = Note { serial: if sends_id { id } else { 0 }, text: "order".to_owned() };
                 ctx.send(Directory::known(ProcessId(SERVER.0)), order);
             }

@@ -39,12 +39,12 @@ fn a_copy_goes_on_as_the_original_would_have() {
         original.run_until(Time(3_000_000_000));
         let mut copy = original.clone();
         original.run_until(Time(6_000_000_000));
-        let (mut marks, mut again) = (Vec::new(), Vec::new());
+        let (mut facts, mut again) = (Vec::new(), Vec::new());
         copy.run_until(Time(6_000_000_000));
-        original.take_marks(&mut marks);
-        copy.take_marks(&mut again);
+        original.take_facts(&mut facts);
+        copy.take_facts(&mut again);
         assert_eq!(original.fingerprint(), copy.fingerprint());
-        assert_eq!(marks, again);
+        assert_eq!(facts, again);
         assert_eq!(original.trace(), copy.trace());
     }
 }
@@ -163,9 +163,9 @@ fn busy_plan() -> Arc<Plan> {
     Arc::new(plan)
 }
 
-fn steps(marks: &[contract::Observed], kind: &str) -> Vec<u64> {
+fn steps(facts: &[contract::Observed], kind: &str) -> Vec<u64> {
     let mut steps: Vec<u64> =
-        marks.iter().filter(|seen| seen.mark.kind == kind).filter_map(|seen| seen.mark.number("step")).collect();
+        facts.iter().filter(|seen| seen.mark.kind == kind).filter_map(|seen| seen.mark.number("step")).collect();
     steps.sort_unstable();
     steps
 }
@@ -179,12 +179,12 @@ fn a_crash_falls_between_any_two_effects_and_cuts_all_later_ones() {
         let mut world = World::new(busy_plan(), &Settings::default(), 3);
         world.run_until(Time(9_500_000 + moment * 30_000));
         world.crash(ProcessId(0), Duration::from_millis(50));
-        let mut marks = Vec::new();
-        world.take_marks(&mut marks);
+        let mut facts = Vec::new();
+        world.take_facts(&mut facts);
         let length = world.read_file(NodeId(0), "log").map_or(0, |bytes| bytes.len());
         world.run_until(Time(100_000_000));
-        world.take_marks(&mut marks);
-        let (said, heard) = (steps(&marks, "busy.step"), steps(&marks, "ear.step"));
+        world.take_facts(&mut facts);
+        let (said, heard) = (steps(&facts, "busy.step"), steps(&facts, "ear.step"));
         if length == 0 && said.len() == 10 && heard.len() == 10 {
             continue; // The crash came before the file was created; the next incarnation did everything.
         }
@@ -207,16 +207,16 @@ fn a_pause_inside_a_span_puts_off_the_later_effects() {
     let settings = Settings { faults: vec![pause], ..Settings::default() };
     let mut world = World::new(busy_plan(), &settings, 3);
     world.run_until(Time(1_000_000_000));
-    let mut marks = Vec::new();
-    world.take_marks(&mut marks);
-    let before = steps(&marks, "busy.step").len();
+    let mut facts = Vec::new();
+    world.take_facts(&mut facts);
+    let before = steps(&facts, "busy.step").len();
     assert!((1..10).contains(&before), "{before} steps before the pause");
-    assert_eq!(steps(&marks, "ear.step").len(), before, "nothing is heard that was not yet sent");
+    assert_eq!(steps(&facts, "ear.step").len(), before, "nothing is heard that was not yet sent");
     world.run_until(Time(2_000_000_000));
-    world.take_marks(&mut marks);
-    assert_eq!(steps(&marks, "busy.step"), (0..10).collect::<Vec<_>>());
-    assert_eq!(steps(&marks, "ear.step"), (0..10).collect::<Vec<_>>());
-    assert!(marks.windows(2).all(|pair| pair[0].at <= pair[1].at), "facts stay in the order of time");
+    world.take_facts(&mut facts);
+    assert_eq!(steps(&facts, "busy.step"), (0..10).collect::<Vec<_>>());
+    assert_eq!(steps(&facts, "ear.step"), (0..10).collect::<Vec<_>>());
+    assert!(facts.windows(2).all(|pair| pair[0].at <= pair[1].at), "facts stay in the order of time");
 }
 
 #[test]
@@ -235,7 +235,7 @@ fn facts_come_out_in_the_order_of_time_and_only_once_they_are_certain() {
     for slice in 1..200 {
         world.run_until(Time(slice * 50_000_000));
         some.clear();
-        world.take_marks(&mut some);
+        world.take_facts(&mut some);
         assert!(some.iter().all(|seen| seen.at <= world.now()));
         all.append(&mut some);
     }
@@ -252,22 +252,22 @@ fn healing_ends_every_fault_and_brings_everyone_back() {
         let settings = Settings { faults: faults.clone(), ..Settings::default() };
         let mut world = World::new(probe::plan(4), &settings, seed);
         world.run_until(Time(15_000_000_000));
-        let mut marks = Vec::new();
-        world.take_marks(&mut marks);
+        let mut facts = Vec::new();
+        world.take_facts(&mut facts);
         world.heal();
         world.run_until(Time(17_000_000_000));
         let settled = world.fault_counts();
-        marks.clear();
-        world.take_marks(&mut marks);
-        marks.clear();
+        facts.clear();
+        world.take_facts(&mut facts);
+        facts.clear();
         world.run_until(Time(20_000_000_000));
-        world.take_marks(&mut marks);
+        world.take_facts(&mut facts);
         for process in 0..4 {
-            let rounds = marks.iter().filter(|seen| seen.process.0 == process && seen.mark.kind == "probe.round");
+            let rounds = facts.iter().filter(|seen| seen.process.0 == process && seen.mark.kind == "probe.round");
             let rounds = rounds.count();
             assert!(rounds > 140, "probe {process} works again, seed {seed}, {rounds} rounds: {:?}", world.waiting());
         }
-        assert!(marks.iter().all(|seen| seen.mark.kind != "probe.error"), "no errors after healing, seed {seed}");
+        assert!(facts.iter().all(|seen| seen.mark.kind != "probe.error"), "no errors after healing, seed {seed}");
         let occurrences = |counts: &[(FaultKind, FaultCount)]| counts.iter().map(|(_, count)| count.asked).sum::<u64>();
         assert_eq!(occurrences(&settled), occurrences(&world.fault_counts()));
     }
@@ -287,16 +287,16 @@ fn healed_early(kind: FaultKind, targets: Vec<NodeId>, until: Time) -> (World, V
     world.run_until(Time(3_000_000_000));
     world.heal();
     world.run_until(until);
-    let mut marks = Vec::new();
-    world.take_marks(&mut marks);
-    (world, marks)
+    let mut facts = Vec::new();
+    world.take_facts(&mut facts);
+    (world, facts)
 }
 
 #[test]
 fn healing_rolls_everyone_back_to_the_first_build() {
-    let (world, marks) = healed_early(FaultKind::VersionSkew, (0..4).map(NodeId).collect(), Time(8_000_000_000));
+    let (world, facts) = healed_early(FaultKind::VersionSkew, (0..4).map(NodeId).collect(), Time(8_000_000_000));
     let rounds = |process: u32, from: u64, build: Option<u64>| {
-        let of_it = marks.iter().filter(|seen| seen.process.0 == process && seen.mark.kind == "probe.round");
+        let of_it = facts.iter().filter(|seen| seen.process.0 == process && seen.mark.kind == "probe.round");
         of_it.filter(|seen| seen.at.0 >= from && seen.mark.number("build") == build).count()
     };
     for process in 0..4 {
@@ -304,7 +304,7 @@ fn healing_rolls_everyone_back_to_the_first_build() {
         assert_eq!(rounds(process, 3_000_000_000, Some(2)), 0, "and no longer when it is healed");
         assert!(rounds(process, 3_000_000_000, None) > 200, "its first build works");
     }
-    let heard_new = marks.iter().filter(|seen| seen.mark.number("protocol") == Some(2)).count();
+    let heard_new = facts.iter().filter(|seen| seen.mark.number("protocol") == Some(2)).count();
     assert!(heard_new > 50, "second builds among themselves speak the second protocol");
     assert!(world.fault_counts()[0].1.fired >= 8, "four upgrades and four rollbacks");
 }
@@ -322,21 +322,21 @@ fn a_zombie_that_is_healed_early_sends_what_was_queued_then_and_loses_nothing() 
         let settings = Settings { faults: vec![once], ..Settings::default() };
         let mut world = World::new(probe::plan(4), &settings, 3);
         world.run_until(Time(3_000_000_000));
-        let mut marks = Vec::new();
-        world.take_marks(&mut marks);
-        let before = marks.len();
+        let mut facts = Vec::new();
+        world.take_facts(&mut facts);
+        let before = facts.len();
         world.heal();
         world.run_until(Time(3_500_000_000));
-        world.take_marks(&mut marks);
-        let heard = |marks: &[contract::Observed]| -> Vec<u64> {
-            let of_it = marks.iter().filter(|seen| seen.process.0 == 1 && seen.mark.kind == "probe.heard");
+        world.take_facts(&mut facts);
+        let heard = |facts: &[contract::Observed]| -> Vec<u64> {
+            let of_it = facts.iter().filter(|seen| seen.process.0 == 1 && seen.mark.kind == "probe.heard");
             of_it.filter_map(|seen| seen.mark.number("serial")).collect()
         };
-        let mut all = heard(&marks);
+        let mut all = heard(&facts);
         all.sort_unstable();
         assert!(all.windows(2).all(|pair| pair[1] == pair[0] + 1), "nothing is missing or heard twice: {all:?}");
-        let sent_before = marks[..before].iter().filter(|seen| seen.process.0 == 0 && seen.mark.kind == "probe.round");
-        queued += sent_before.count() - heard(&marks[..before]).len();
+        let sent_before = facts[..before].iter().filter(|seen| seen.process.0 == 0 && seen.mark.kind == "probe.round");
+        queued += sent_before.count() - heard(&facts[..before]).len();
         assert!(all.len() > 60, "it goes on at once");
     }
     assert!(queued > 2, "{queued} notes were sent before the stop and left after it");
@@ -357,10 +357,10 @@ fn a_zombie_that_dies_has_not_sent_what_was_queued() {
         world.run_until(Time(1_500_000_000));
         world.crash(ProcessId(0), Duration::from_millis(100));
         world.run_until(Time(3_000_000_000));
-        let mut marks = Vec::new();
-        world.take_marks(&mut marks);
+        let mut facts = Vec::new();
+        world.take_facts(&mut facts);
         let count = |process: u32, kind: &str| {
-            marks.iter().filter(|seen| seen.process.0 == process && seen.mark.kind == kind).count()
+            facts.iter().filter(|seen| seen.process.0 == process && seen.mark.kind == kind).count()
         };
         never += count(0, "probe.round") - count(1, "probe.heard").min(count(0, "probe.round"));
         assert!(count(0, "probe.boot") == 2, "it starts again after the pause");
@@ -376,9 +376,9 @@ fn a_node_without_another_build_never_meets_version_skew() {
     skewed.run_until(Time(1_000_000_000));
     let count = skewed.fault_counts()[0].1;
     assert!(count.asked > 10 && count.fired == 0, "{count:?}");
-    let mut marks = Vec::new();
-    skewed.take_marks(&mut marks);
-    assert_eq!(steps(&marks, "busy.step"), (0..10).collect::<Vec<_>>(), "it runs as ever");
+    let mut facts = Vec::new();
+    skewed.take_facts(&mut facts);
+    assert_eq!(steps(&facts, "busy.step"), (0..10).collect::<Vec<_>>(), "it runs as ever");
 }
 
 #[test]
@@ -395,11 +395,11 @@ fn who_dies_in_a_pause_and_is_paused_again_resumes_with_its_node() {
     world.crash(ProcessId(0), Duration::ZERO);
     world.run_until(Time(500_000_000));
     world.heal();
-    let mut marks = Vec::new();
-    world.take_marks(&mut marks);
-    marks.clear();
+    let mut facts = Vec::new();
+    world.take_facts(&mut facts);
+    facts.clear();
     world.run_until(Time(2_000_000_000));
-    world.take_marks(&mut marks);
-    let rounds = marks.iter().filter(|seen| seen.process.0 == 0 && seen.mark.kind == "probe.round").count();
+    world.take_facts(&mut facts);
+    let rounds = facts.iter().filter(|seen| seen.process.0 == 0 && seen.mark.kind == "probe.round").count();
     assert!(rounds > 60, "{rounds} rounds in a second and a half");
 }

@@ -7,9 +7,9 @@
 //! ```
 //! # use kit::conformance;
 //! # let case = &conformance::cases()[0];
-//! # let marks_of_the_processes = || vec![];
+//! # let facts_of_the_processes = || vec![];
 //! let mut run = conformance::Run::of(case);
-//! match run.see(&marks_of_the_processes()) {
+//! match run.see(&facts_of_the_processes()) {
 //!     Ok(conformance::Next::Wait) => {}           // let the processes go on
 //!     Ok(conformance::Next::Strike(_strike)) => {} // do this to the cluster, now
 //!     Ok(conformance::Next::Passed) => {}
@@ -25,7 +25,7 @@ mod talker;
 mod waiter;
 
 use contract::cell::Blueprint;
-use contract::{Duration, Mark, Observed, ProcessId, mark};
+use contract::{Duration, Fact, Observed, ProcessId, mark};
 use std::sync::Arc;
 
 pub use cases::cases;
@@ -99,8 +99,8 @@ impl<'c> Run<'c> {
     ///
     /// # Errors
     /// What the host did that it should not.
-    pub fn see(&mut self, marks: &[Observed]) -> Result<Next, String> {
-        for seen in marks {
+    pub fn see(&mut self, facts: &[Observed]) -> Result<Next, String> {
+        for seen in facts {
             match &*seen.mark.kind {
                 "conformance.step" => self.steps += 1,
                 "conformance.broken" => return Err(format!("{}: {}", self.case.promise, seen.mark)),
@@ -116,11 +116,11 @@ impl<'c> Run<'c> {
 }
 
 /// Something that the case waits for has happened.
-fn step() -> Mark {
+fn step() -> Fact {
     mark!("conformance.step")
 }
 
 /// Something has happened that must not.
-fn broken(what: &str, expected: u64, found: u64) -> Mark {
+fn broken(what: &str, expected: u64, found: u64) -> Fact {
     mark!("conformance.broken", what = what, expected = expected, found = found)
 }

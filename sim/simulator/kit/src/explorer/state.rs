@@ -6,7 +6,7 @@ use crate::event::{Desk, Event, Timer, hash};
 use crate::process_table::{Entry, ProcessTable};
 use contract::cell::Cell;
 use contract::plan::{Plan, ProcessPlan, RoleKind};
-use contract::{Mark, Observed, ProcessId, Time};
+use contract::{Fact, Observed, ProcessId, Time};
 use oracles::{OracleKind, Panel, Violation};
 use std::collections::VecDeque;
 use std::rc::Rc;
@@ -31,7 +31,7 @@ pub struct State {
     timers: Vec<Timer>,
     /// Processes of workloads that are not done.
     working: usize,
-    marks: Vec<(ProcessId, Mark)>,
+    facts: Vec<(ProcessId, Fact)>,
     panel: Rc<Panel>,
     /// Identifies everything that the oracles were told.
     told: u64,
@@ -104,7 +104,7 @@ impl State {
             queue: (0..plan.processes.len() as u32).map(|process| Event::Boot(ProcessId(process))).collect(),
             timers: Vec::new(),
             working: plan.processes.iter().filter(works).count(),
-            marks: Vec::new(),
+            facts: Vec::new(),
             panel: Rc::new(Panel::new(oracles)),
             told: 0,
             last: None,
@@ -189,9 +189,9 @@ impl State {
         disk.fuel = cut.map(|cut| cut.calls as u32);
         let now = self.now;
         let draws = &mut process.draws;
-        let mut desk = Desk { me, now, draws, table, disk, sent: Vec::new(), set: Vec::new(), marks: Vec::new() };
+        let mut desk = Desk { me, now, draws, table, disk, sent: Vec::new(), set: Vec::new(), facts: Vec::new() };
         let mut cell = event.happen(plan, process.cell.take(), &mut desk);
-        let Desk { mut sent, set, marks, .. } = desk;
+        let Desk { mut sent, set, facts, .. } = desk;
         let calls = std::mem::take(&mut disk.calls).len();
         let before = sent.iter().map(|(calls, _)| *calls).collect();
         let effects = Effects { calls, sent: before, has_disk: !disk.paths().is_empty() };
@@ -205,7 +205,7 @@ impl State {
                 disk.process_crash();
             }
         } else if is_workload(plan, node) {
-            self.marks.extend(marks.into_iter().map(|mark| (me, mark)));
+            self.facts.extend(facts.into_iter().map(|fact| (me, fact)));
         }
         self.counts_restarts |= table.observed().is_some();
         process.started += u64::from(cell.is_none() && self.counts_restarts);
@@ -237,11 +237,11 @@ impl State {
     /// # Errors
     /// What they find.
     pub fn judge(&mut self, from: &str) -> Result<(), Violation> {
-        for (process, mark) in std::mem::take(&mut self.marks) {
-            self.is_free |= mark.kind == from;
-            self.working -= usize::from(mark.kind == "workload.done");
-            self.told = hash(&(self.told, process, mark.to_string()));
-            let seen = Observed { at: self.now, process, incarnation: 1, event: 0, mark };
+        for (process, fact) in std::mem::take(&mut self.facts) {
+            self.is_free |= fact.kind == from;
+            self.working -= usize::from(fact.kind == "workload.done");
+            self.told = hash(&(self.told, process, fact.to_string()));
+            let seen = Observed { at: self.now, process, incarnation: 1, event: 0, mark: fact };
             Rc::make_mut(&mut self.panel).observe(&seen)?;
         }
         Ok(())

@@ -93,7 +93,7 @@ impl Causal {
     }
 
     fn invoked(&mut self, op: u64, action: &str, input: &Value, seen: &Observed) -> Result<(), Violation> {
-        let request = Request::of(action, input).map_err(|why| Violation::invalid_mark(Self::NAME, seen, why))?;
+        let request = Request::of(action, input).map_err(|why| Violation::invalid_fact(Self::NAME, seen, why))?;
         let Some(Request { key, action }) = request else { return self.operations.invoke(Self::NAME, op, None, seen) };
         let causes = self.client(seen).known.clone();
         let incarnation = seen.incarnation;

@@ -5,7 +5,7 @@ use component::Oracle;
 use component::facts::{Facts, Unreadable};
 use component::history::History;
 use component::oracle::{Promises, Violation};
-use contract::{Mark, Observed, ProcessId, Value};
+use contract::{Fact, Observed, ProcessId, Value};
 
 /// [`Convergence`], which also waits for clients that only announce themselves.
 #[derive(Clone, Debug, Default)]
@@ -17,14 +17,14 @@ pub(crate) enum Progress {
 }
 
 impl Facts for Progress {
-    fn into_mark(self) -> Mark {
+    fn into_fact(self) -> Fact {
         match self {
-            Progress::Began => Mark::new(BEGAN),
-            Progress::History(fact) => fact.into_mark(),
+            Progress::Began => Fact::new(BEGAN),
+            Progress::History(fact) => fact.into_fact(),
         }
     }
 
-    fn read(mark: &Mark) -> Option<Result<Self, Unreadable>> {
+    fn read(mark: &Fact) -> Option<Result<Self, Unreadable>> {
         let history = History::read(mark).map(|fact| fact.map(Progress::History));
         history.or_else(|| (mark.kind == BEGAN).then_some(Ok(Progress::Began)))
     }

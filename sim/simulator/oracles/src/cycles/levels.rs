@@ -8,7 +8,7 @@ use component::facts::{Facts, Unreadable};
 use component::history::History;
 use component::oracle::{OracleKind, Promises, Violation};
 use component::{Oracle, oracle};
-use contract::{Mark, Observed, ProcessId};
+use contract::{Observed, ProcessId};
 
 /// Each level forbids all that the levels before it forbid.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
@@ -88,21 +88,21 @@ enum Fact {
 }
 
 impl Facts for Fact {
-    fn into_mark(self) -> Mark {
+    fn into_fact(self) -> contract::Fact {
         match self {
-            Fact::Booted => Mark::new(BOOT),
-            Fact::Began => Mark::new(BEGAN),
-            Fact::Healed => Mark::new(HEALED),
-            Fact::History(fact) => fact.into_mark(),
+            Fact::Booted => contract::Fact::new(BOOT),
+            Fact::Began => contract::Fact::new(BEGAN),
+            Fact::Healed => contract::Fact::new(HEALED),
+            Fact::History(fact) => fact.into_fact(),
         }
     }
 
-    fn read(mark: &Mark) -> Option<Result<Self, Unreadable>> {
-        match &*mark.kind {
+    fn read(fact: &contract::Fact) -> Option<Result<Self, Unreadable>> {
+        match &*fact.kind {
             BOOT => Some(Ok(Fact::Booted)),
             BEGAN => Some(Ok(Fact::Began)),
             HEALED => Some(Ok(Fact::Healed)),
-            _ => Some(History::read(mark)?.map(Fact::History)),
+            _ => Some(History::read(fact)?.map(Fact::History)),
         }
     }
 

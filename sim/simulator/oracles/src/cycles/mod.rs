@@ -85,14 +85,14 @@ impl Cycles {
         if action != "txn" {
             return self.operations.invoke(Self::NAME, op, None, seen);
         }
-        let micros = Micro::list(input).map_err(|why| Self::invalid_mark(seen, why))?;
+        let micros = Micro::list(input).map_err(|why| Self::invalid_fact(seen, why))?;
         self.done.remove(&seen.process);
         let index = self.transactions.len();
         self.operations.invoke(Self::NAME, op, Some(index), seen)?;
         for micro in &micros {
             let Micro::Append { key, value } = micro else { continue };
             if self.writers.entry(key.clone()).or_default().insert(*value, index).is_some() {
-                return Err(Self::invalid_mark(seen, "a value is appended to a key once only"));
+                return Err(Self::invalid_fact(seen, "a value is appended to a key once only"));
             }
         }
         self.transactions.push(Transaction {
@@ -117,9 +117,9 @@ impl Cycles {
             Outcome::Failed => transaction.status = Status::Aborted,
             Outcome::Unknown => {}
             Outcome::Ok => {
-                let micros = Micro::list(output).map_err(|why| Self::invalid_mark(seen, why))?;
+                let micros = Micro::list(output).map_err(|why| Self::invalid_fact(seen, why))?;
                 if !transaction::answers(&transaction.micros, &micros) {
-                    return Err(Self::invalid_mark(seen, "the output is not that of the transaction's input"));
+                    return Err(Self::invalid_fact(seen, "the output is not that of the transaction's input"));
                 }
                 transaction.micros = micros;
                 transaction.status = Status::Committed;

@@ -122,7 +122,7 @@ impl Delivery {
 
     fn end_drain(&mut self, consumer: &Value, seen: &Observed) -> Result<(), Violation> {
         let Some(Consumer { received, due: Some(due), is_draining, .. }) = self.consumers.get_mut(consumer) else {
-            return Err(Self::invalid_mark(seen, "`delivery.draining` must come first"));
+            return Err(Self::invalid_fact(seen, "`delivery.draining` must come first"));
         };
         *is_draining = false;
         let Some((message, event)) = self.acked[..*due].iter().find(|(it, _)| !received.contains_key(it)) else {
@@ -181,7 +181,7 @@ impl Oracle for Delivery {
                 let listed = self.check_list("the final read", messages)?;
                 self.undelivered.retain(|message| !listed.contains(message));
                 let ended = self.lists.end(seen.process, listed, &self.acked);
-                ended.ok_or_else(|| Self::invalid_mark(seen, "`delivery.listing` must come first"))?;
+                ended.ok_or_else(|| Self::invalid_fact(seen, "`delivery.listing` must come first"))?;
             }
             _ => unreachable!("the oracle knows all of its facts"),
         }

@@ -84,12 +84,12 @@ impl Oracle for DeliveryOrder {
             Fact::Sent { message, key } => {
                 let first = Message { key: key.clone(), number, precedes: None };
                 if self.messages.entry(message).or_insert(first).key != key {
-                    return Err(Self::invalid_mark(seen, "this message was sent with another key before"));
+                    return Err(Self::invalid_fact(seen, "this message was sent with another key before"));
                 }
             }
             Fact::Acked { message } => {
                 let Some(sent) = self.messages.get_mut(&message) else {
-                    return Err(Self::invalid_mark(seen, "`delivery.sent` must come first"));
+                    return Err(Self::invalid_fact(seen, "`delivery.sent` must come first"));
                 };
                 sent.precedes.get_or_insert(number);
                 self.has_acknowledgement = true;

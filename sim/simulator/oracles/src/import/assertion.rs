@@ -2,7 +2,7 @@
 
 use crate::assertions::Assertion;
 use component::facts::Facts;
-use contract::Mark;
+use contract::Fact;
 use serde_json::{Map, Value as Json};
 
 /// This flag marks an assertion of an SDK, which reports only the first time that it holds.
@@ -15,7 +15,7 @@ pub(crate) const PLAIN_KINDS: [&str; 5] =
 const TEXT_CHARS: usize = 1_000;
 
 /// Converts a line of an SDK; `None` if it is no assertion.
-pub fn parse_sdk_record(line: &[u8]) -> Result<Option<Mark>, String> {
+pub fn parse_sdk_record(line: &[u8]) -> Result<Option<Fact>, String> {
     let record = super::lenient::parse(line)?;
     // An event has its name as its only key, so this is a plain assertion that has gone to the wrong device.
     if record["kind"].as_str().is_some_and(|kind| kind.starts_with("assert.")) {
@@ -25,10 +25,10 @@ pub fn parse_sdk_record(line: &[u8]) -> Result<Option<Mark>, String> {
 }
 
 /// `None` if the object is no assertion and no record of an SDK.
-pub(super) fn parse(object: &Map<String, Json>) -> Option<Result<Mark, String>> {
+pub(super) fn parse(object: &Map<String, Json>) -> Option<Result<Fact, String>> {
     let Some(kind) = object.get("kind") else {
         let (name, record) = object.iter().find(|(name, _)| name.starts_with("antithesis_"))?;
-        return Some(if name == "antithesis_assert" { from_sdk(record) } else { Ok(Mark::new(OTHER_RECORD)) });
+        return Some(if name == "antithesis_assert" { from_sdk(record) } else { Ok(Fact::new(OTHER_RECORD)) });
     };
     match kind.as_str()? {
         // An exported history has them in their final form.
@@ -41,7 +41,7 @@ pub(super) fn parse(object: &Map<String, Json>) -> Option<Result<Mark, String>> 
     }
 }
 
-fn plain(kind: &str, mut object: Map<String, Json>) -> Result<Mark, String> {
+fn plain(kind: &str, mut object: Map<String, Json>) -> Result<Fact, String> {
     let [_, message, condition, file, line] =
         ["kind", "message", "condition", "file", "line"].map(|key| object.remove(key).unwrap_or_default());
     let condition = match kind {
@@ -56,16 +56,16 @@ fn plain(kind: &str, mut object: Map<String, Json>) -> Result<Mark, String> {
         "assert.sometimes" | "assert.reachable" => Assertion::Sometimes { message, condition },
         _ => Assertion::Always { message, condition },
     };
-    Ok(described(fact.into_mark(), &file, &line, Json::Object(object)))
+    Ok(described(fact.into_fact(), &file, &line, Json::Object(object)))
 }
 
-fn from_sdk(record: &Json) -> Result<Mark, String> {
+fn from_sdk(record: &Json) -> Result<Fact, String> {
     let flag = |name: &str| record[name].as_bool().ok_or_else(|| format!("the assertion lacks the Boolean `{name}`"));
     let message = one_line(record["message"].as_str().ok_or("the assertion lacks the text `message`")?);
     let condition = || record.get("condition").map(is_truthy).ok_or("the assertion lacks its `condition`");
     let fact = match (record["assert_type"].as_str(), flag("hit")?, flag("must_hit")?) {
         (_, false, true) => Assertion::Declared { message },
-        (_, false, false) => return Ok(Mark::new(OTHER_RECORD)),
+        (_, false, false) => return Ok(Fact::new(OTHER_RECORD)),
         (Some("always"), ..) => Assertion::Always { message, condition: condition()? },
         (Some("sometimes"), ..) => Assertion::Sometimes { message, condition: condition()? },
         (Some("reachability"), _, true) => Assertion::Sometimes { message, condition: true },
@@ -74,7 +74,7 @@ fn from_sdk(record: &Json) -> Result<Mark, String> {
     };
     let location = &record["location"];
     Ok(described(
-        fact.into_mark().with(REPORTED_ONCE, true),
+        fact.into_fact().with(REPORTED_ONCE, true),
         &location["file"],
         &location["begin_line"],
         record["details"].clone(),
@@ -93,17 +93,17 @@ fn is_truthy(value: &Json) -> bool {
     }
 }
 
-fn described(mut mark: Mark, file: &Json, line: &Json, mut details: Json) -> Mark {
+fn described(mut fact: Fact, file: &Json, line: &Json, mut details: Json) -> Fact {
     if let Some(file) = file.as_str().map(one_line) {
-        mark = mark.with("place", if line.is_u64() { format!("{file}:{line}") } else { file });
+        fact = fact.with("place", if line.is_u64() { format!("{file}:{line}") } else { file });
     }
     if details.as_object().is_some_and(|details| !details.is_empty()) {
         // Whether serde_json keeps the order of keys depends on its features.
         details.sort_all_objects();
-        mark = mark.with("details", one_line(&details.to_string()));
+        fact = fact.with("details", one_line(&details.to_string()));
     }
-    mark.facts.sort_by(|one, other| one.0.cmp(&other.0));
-    mark
+    fact.fields.sort_by(|one, other| one.0.cmp(&other.0));
+    fact
 }
 
 fn one_line(text: &str) -> String {

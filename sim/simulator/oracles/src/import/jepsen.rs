@@ -68,7 +68,7 @@ pub fn read_edn(text: &str, oracles: &[&str]) -> Result<Vec<Observed>, ImportErr
             History::Invoke { id, action, input }
         };
         at = at.max(time.unwrap_or_else(|| super::time_of(line)));
-        facts.push(Observed { at, process: ProcessId(process), incarnation: 1, event: line, mark: fact.into_mark() });
+        facts.push(Observed { at, process: ProcessId(process), incarnation: 1, event: line, mark: fact.into_fact() });
     }
     Ok(facts)
 }

@@ -1,14 +1,14 @@
 //! Reads the lines of JSON that a program writes to `/dev/facts`.
 
 use contract::history::{COMPLETE, INVOKE};
-use contract::{Mark, Value};
+use contract::{Fact, Value};
 use serde_json::Value as Json;
 
 /// Only the simulator reports facts whose kinds begin like this.
 const RESERVED: [&str; 3] = ["system.", "operator.", "hosted."];
 
 /// Takes a line of `stormproof history`, its `mark` alone, or an object with `kind` and the facts as further keys.
-pub fn parse_fact(line: &[u8]) -> Result<Mark, String> {
+pub fn parse_fact(line: &[u8]) -> Result<Fact, String> {
     let json = match serde_json::from_slice(line) {
         Ok(json) => json,
         // Only the details of an assertion may be inexact.
@@ -19,9 +19,9 @@ pub fn parse_fact(line: &[u8]) -> Result<Mark, String> {
     };
     let Json::Object(mut object) = json else { return Err("it is not an object".to_owned()) };
     if !object.contains_key("kind")
-        && let Some(Json::Object(mark)) = object.remove("mark")
+        && let Some(Json::Object(fact)) = object.remove("mark")
     {
-        object = mark;
+        object = fact;
     }
     if let Some(assertion) = super::assertion::parse(&object) {
         return assertion;
@@ -41,20 +41,20 @@ pub fn parse_fact(line: &[u8]) -> Result<Mark, String> {
     pairs.extend(object);
     // Whether serde_json keeps the order of keys depends on its features.
     pairs.sort_by(|one, other| one.0.cmp(&other.0));
-    let mut mark = Mark { kind: kind.into(), facts: Vec::new() };
+    let mut fact = Fact { kind: kind.into(), fields: Vec::new() };
     for (name, json) in pairs {
         let value = value(json).filter(|_| is_name(&name)).ok_or_else(|| {
             format!("{name:?} must be a plain name with text, a whole number, a Boolean, null or a list of these")
         })?;
-        mark.facts.push((name.into(), value));
+        fact.fields.push((name.into(), value));
     }
-    check_history(&mark)?;
-    Ok(mark)
+    check_history(&fact)?;
+    Ok(fact)
 }
 
 /// To the oracles, these slips would look like a stall or a violation.
-fn check_history(mark: &Mark) -> Result<(), String> {
-    match (&*mark.kind, mark.text("outcome")) {
+fn check_history(fact: &Fact) -> Result<(), String> {
+    match (&*fact.kind, fact.text("outcome")) {
         (INVOKE, _) | (COMPLETE, Some("ok" | "fail" | "info")) => Ok(()),
         (COMPLETE, _) => Err(r#"its `outcome` must be "ok", "fail" or "info""#.to_owned()),
         (kind, _) if kind.starts_with("history.") => Err(format!("its `kind` must be {INVOKE:?} or {COMPLETE:?}")),
@@ -84,9 +84,9 @@ pub fn fuzz_fact(line: &[u8]) {
     if serde_json::from_slice::<Json>(line).is_ok_and(|json| json.is_object()) {
         assert_eq!(super::lenient::Ending::of(line), super::lenient::Ending::Closed);
     }
-    if let Ok(mark) = parse_fact(line)
-        && let Ok(again) = parse_fact(&serde_json::to_vec(&mark).expect("a fact is JSON"))
+    if let Ok(fact) = parse_fact(line)
+        && let Ok(again) = parse_fact(&serde_json::to_vec(&fact).expect("a fact is JSON"))
     {
-        assert_eq!(again, mark);
+        assert_eq!(again, fact);
     }
 }

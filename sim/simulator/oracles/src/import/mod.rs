@@ -37,12 +37,12 @@ pub fn read_facts(text: &str) -> Result<Vec<Observed>, ImportError> {
             facts.push(Observed { event: line, ..seen });
             continue;
         }
-        let mark = json::parse_fact(json.as_bytes())
+        let fact = json::parse_fact(json.as_bytes())
             .map_err(|why| ImportError::new(line, format!("this line is no fact: {why}{}", jepsen_hint(json))))?;
-        let process = u32::try_from(mark.number("process").unwrap_or(0))
+        let process = u32::try_from(fact.number("process").unwrap_or(0))
             .map_err(|_| ImportError::new(line, "`process` must be a 32-bit number"))?;
         let at = previous.max(time_of(line));
-        facts.push(Observed { at, process: ProcessId(process), incarnation: 1, event: line, mark });
+        facts.push(Observed { at, process: ProcessId(process), incarnation: 1, event: line, mark: fact });
     }
     Ok(facts)
 }

@@ -88,7 +88,7 @@ impl Linearizability {
     }
 
     fn invoked(&mut self, op: u64, action: &str, input: &Value, seen: &Observed) -> Result<(), Violation> {
-        let Some(request) = Request::of(action, input).map_err(|why| Violation::invalid_mark(Self::NAME, seen, why))?
+        let Some(request) = Request::of(action, input).map_err(|why| Violation::invalid_fact(Self::NAME, seen, why))?
         else {
             return self.operations.invoke(Self::NAME, op, None, seen);
         };
@@ -106,7 +106,7 @@ impl Linearizability {
         let Some(timeline) = self.keys.get_mut(&key) else { unreachable!("its invocation entered the key") };
         match outcome {
             Outcome::Ok if swaps && !matches!(output, Value::Flag(_)) => {
-                return Err(Violation::invalid_mark(Self::NAME, seen, "the output of a cas is a flag"));
+                return Err(Violation::invalid_fact(Self::NAME, seen, "the output of a cas is a flag"));
             }
             Outcome::Ok => {
                 timeline.complete(serial, output, seen);

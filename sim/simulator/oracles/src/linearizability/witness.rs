@@ -77,14 +77,14 @@ struct Point {
 
 impl LinearizationPoints {
     fn invoked(&mut self, op: u64, action: &str, input: &Value, seen: &Observed) -> Result<(), Violation> {
-        let request = Request::of(action, input).map_err(|why| Self::invalid_mark(seen, why))?;
+        let request = Request::of(action, input).map_err(|why| Self::invalid_fact(seen, why))?;
         let Some(request) = request else { return Ok(()) };
         let newest = self.keys.entry(request.key.clone()).or_default().newest();
         let asked = Asked { request, event: seen.event, newest, point: None, again: Vec::new(), failed: false };
         self.operations.invoke(Self::NAME, op, (), seen)?;
         match self.requests.insert(op, asked) {
             None => Ok(()),
-            Some(_) => Err(Self::invalid_mark(seen, "an operation had this id before")),
+            Some(_) => Err(Self::invalid_fact(seen, "an operation had this id before")),
         }
     }
 
@@ -101,7 +101,7 @@ impl LinearizationPoints {
                 .seen_in(&[seen.event]));
         };
         if asked.request.key != *key {
-            return Err(Self::invalid_mark(seen, "the operation is on another key"));
+            return Err(Self::invalid_fact(seen, "the operation is on another key"));
         }
         let again = matches!(asked.request.action, Action::Read) && asked.point.is_some();
         if let Some(point) = asked.point {

@@ -2,7 +2,7 @@
 
 use crate::kind;
 use component::trial::{Step, Teller, check, check_generated, find, same, set};
-use contract::{Mark, Observed};
+use contract::{Fact, Observed};
 
 #[test]
 fn replicas_that_agree_are_accepted() {
@@ -119,8 +119,8 @@ fn generate(steps: &[Step]) -> Vec<Observed> {
         }
         let digest = (*at * 31 + 7) ^ log as u64;
         let name = ["a", "b"][log];
-        let mark = Mark::new("log.committed").with("log", name).with("index", *at).with("digest", digest);
-        teller.tell(replica as u32, mark);
+        let fact = Fact::new("log.committed").with("log", name).with("index", *at).with("digest", digest);
+        teller.tell(replica as u32, fact);
         *at += 1;
     }
     teller.facts
@@ -145,8 +145,8 @@ fn itself_later(facts: &mut Vec<Observed>, pick: usize) -> bool {
 }
 
 fn one_of_several(facts: &mut Vec<Observed>, pick: usize) -> bool {
-    let several = |at: usize, mark: &Mark| {
-        facts.iter().enumerate().any(|(other, seen)| other != at && same(&seen.mark, mark, &["log", "index"]))
+    let several = |at: usize, fact: &Fact| {
+        facts.iter().enumerate().any(|(other, seen)| other != at && same(&seen.mark, fact, &["log", "index"]))
     };
     let Some(at) = find(facts, "log.committed", pick, several) else { return false };
     set(&mut facts[at], "digest", 0u64);

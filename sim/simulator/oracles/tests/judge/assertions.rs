@@ -18,12 +18,12 @@ fn only_a_false_always_is_rejected() {
 fn a_line_of_an_sdk_is_a_fact_and_no_damage_makes_its_reader_panic() {
     let line = br#"{"antithesis_assert": {"assert_type": "always", "hit": true, "must_hit": true, "condition": [],
         "message": "a\nb", "location": {"file": "a.py", "begin_line": 7}, "details": {"stock": -1}}}"#;
-    let mark = parse_sdk_record(line).unwrap().unwrap();
+    let fact = parse_sdk_record(line).unwrap().unwrap();
     assert_eq!(
-        (mark.flag("condition"), mark.text("message"), mark.text("place")),
+        (fact.flag("condition"), fact.text("message"), fact.text("place")),
         (Some(false), Some("a b"), Some("a.py:7"))
     );
-    assert_eq!(parse_fact(line), Ok(mark));
+    assert_eq!(parse_fact(line), Ok(fact));
     for seed in 0..5_000 {
         let mut damaged = line.to_vec();
         damaged[seed % line.len()] = (seed * 31 / 7) as u8;
@@ -41,9 +41,9 @@ fn no_detail_makes_an_assertion_unreadable() {
         let record = br#"{"antithesis_assert": {"assert_type": "always", "hit": true, "must_hit": true,
             "condition": true, "message": "NaN", "details": {"a": "#;
         for line in [[&plain[..], detail, b"}"].concat(), [&record[..], detail, b"}}}"].concat()] {
-            let mark = parse_sdk_record(&line).unwrap().unwrap();
-            assert_eq!((mark.flag("condition"), mark.text("message")), (Some(true), Some("NaN")));
-            assert_eq!(parse_fact(&line), Ok(mark));
+            let fact = parse_sdk_record(&line).unwrap().unwrap();
+            assert_eq!((fact.flag("condition"), fact.text("message")), (Some(true), Some("NaN")));
+            assert_eq!(parse_fact(&line), Ok(fact));
         }
     }
     assert!(parse_fact(br#"{"kind": "log.acked", "digest": NaN}"#).is_err(), "other facts must be exact");

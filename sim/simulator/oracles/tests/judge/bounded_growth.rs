@@ -2,7 +2,7 @@
 
 use crate::kind;
 use component::trial::{Step, Teller, check, check_generated, find, set};
-use contract::{Mark, Observed};
+use contract::{Fact, Observed};
 
 #[test]
 fn gauges_within_their_limits_are_accepted() {
@@ -135,7 +135,7 @@ fn facts_that_make_no_sense_are_reported() {
 fn generate(steps: &[Step]) -> Vec<Observed> {
     let mut teller = Teller::default();
     let mut limit = 50u64;
-    let state = |limit: u64| Mark::new("gauge.limit").with("name", "queue").with("limit", limit).with("rest", 5u64);
+    let state = |limit: u64| Fact::new("gauge.limit").with("name", "queue").with("limit", limit).with("rest", 5u64);
     teller.tell(0, state(limit));
     for &(what, a, b) in steps {
         let who = u32::from(a % 3);
@@ -144,12 +144,12 @@ fn generate(steps: &[Step]) -> Vec<Observed> {
                 limit = limit.max(50 + u64::from(b));
                 teller.tell(who, state(limit));
             }
-            1 => teller.tell(who, Mark::new("system.exit").with("reason", "crash")),
-            _ => teller.tell(who, Mark::new("gauge").with("name", "queue").with("value", u64::from(b) % (limit + 1))),
+            1 => teller.tell(who, Fact::new("system.exit").with("reason", "crash")),
+            _ => teller.tell(who, Fact::new("gauge").with("name", "queue").with("value", u64::from(b) % (limit + 1))),
         }
     }
     for who in 0..3 {
-        teller.tell(who, Mark::new("gauge").with("name", "queue").with("value", u64::from(who) + 3));
+        teller.tell(who, Fact::new("gauge").with("name", "queue").with("value", u64::from(who) + 3));
     }
     teller.facts
 }

@@ -4,7 +4,7 @@ use crate::kind;
 use crate::linearizability::{complete, invoke};
 use component::trial::{Step, Teller, check, check_generated, find, observed, set};
 use contract::history::Outcome;
-use contract::{Mark, Observed, Value};
+use contract::{Fact, Observed, Value};
 use std::collections::BTreeMap;
 
 #[test]
@@ -219,7 +219,7 @@ fn generate(steps: &[Step]) -> Vec<Observed> {
 }
 
 fn read_of_something(facts: &[Observed], pick: usize) -> Option<usize> {
-    find(facts, "history.complete", pick, |_, mark| matches!(mark.get("output"), Some(Value::Number(_))))
+    find(facts, "history.complete", pick, |_, fact| matches!(fact.get("output"), Some(Value::Number(_))))
 }
 
 fn phantom(facts: &mut Vec<Observed>, pick: usize) -> bool {
@@ -246,8 +246,8 @@ fn forgets(facts: &mut Vec<Observed>, pick: usize) -> bool {
 fn failed(facts: &mut Vec<Observed>, pick: usize) -> bool {
     let Some(at) = read_of_something(facts, pick) else { return false };
     let value = facts[at].mark.get("output").cloned();
-    let wrote = |mark: &Mark| matches!(mark.get("input"), Some(Value::List(parts)) if parts.get(1) == value.as_ref());
-    let Some(write) = find(facts, "history.invoke", 0, |_, mark| wrote(mark)) else { return false };
+    let wrote = |fact: &Fact| matches!(fact.get("input"), Some(Value::List(parts)) if parts.get(1) == value.as_ref());
+    let Some(write) = find(facts, "history.invoke", 0, |_, fact| wrote(fact)) else { return false };
     set(&mut facts[write + 1], "outcome", "fail");
     true
 }

@@ -4,7 +4,7 @@ use crate::kind;
 use crate::linearizability::{complete, invoke};
 use component::trial::{Step, Teller, check, check_generated, each_case, find, observed, set, told, verdict};
 use contract::history::Outcome;
-use contract::{Mark, Observed, Value};
+use contract::{Fact, Observed, Value};
 use std::collections::BTreeMap;
 
 #[test]
@@ -372,7 +372,7 @@ fn small_histories_are_rejected_if_and_only_if_no_serial_order_explains_them() {
 
 /// The result of one of the last transaction's reads that has at least `least` values, to be changed.
 fn last_list(facts: &mut [Observed], pick: usize, least: usize) -> Option<&mut Vec<Value>> {
-    let output = facts.last_mut()?.mark.facts.iter_mut().find(|(name, _)| name == "output");
+    let output = facts.last_mut()?.mark.fields.iter_mut().find(|(name, _)| name == "output");
     let Some((_, Value::List(reads))) = output else { return None };
     let lists = reads.iter_mut().filter_map(|read| match read {
         Value::List(parts) => match &mut parts[2] {
@@ -421,8 +421,8 @@ fn output_of<'f>(facts: &'f [Observed], key: &str) -> Option<&'f [Value]> {
 }
 
 fn aborted(facts: &mut Vec<Observed>, pick: usize) -> bool {
-    let appends = |at: usize, mark: &Mark| {
-        at + 1 < facts.len() && mark.text("outcome") == Some("ok") && mark.to_string().contains("append")
+    let appends = |at: usize, fact: &Fact| {
+        at + 1 < facts.len() && fact.text("outcome") == Some("ok") && fact.to_string().contains("append")
     };
     let Some(at) = find(facts, "history.complete", pick, appends) else { return false };
     set(&mut facts[at], "outcome", "fail");

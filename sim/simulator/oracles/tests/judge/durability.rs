@@ -2,7 +2,7 @@
 
 use crate::kind;
 use component::trial::{Step, Teller, check, check_generated, find};
-use contract::{Mark, Observed, Value};
+use contract::{Fact, Observed, Value};
 
 #[test]
 fn what_was_acknowledged_is_read() {
@@ -167,27 +167,27 @@ fn generate(steps: &[Step]) -> Vec<Observed> {
         match what % 8 {
             0..3 => entries.push(u64::from(a) * 1_000 + u64::from(b)),
             3 if acked < entries.len() => {
-                let mark = Mark::new("log.acked").with("log", "a").with("index", acked).with("digest", entries[acked]);
-                teller.tell(1, mark);
+                let fact = Fact::new("log.acked").with("log", "a").with("index", acked).with("digest", entries[acked]);
+                teller.tell(1, fact);
                 acked += 1;
             }
             4 => entries.truncate(acked),
             5 if a < 60 => {
                 trimmed = (trimmed + usize::from(b % 3)).min(acked);
-                teller.tell(1, Mark::new("log.trimmed").with("log", "a").with("until", trimmed));
+                teller.tell(1, Fact::new("log.trimmed").with("log", "a").with("until", trimmed));
             }
             _ => {
                 let from = (usize::from(a) % (entries.len() + 1)).max(trimmed.min(entries.len()));
                 let until = if b % 2 == 0 { entries.len() } else { entries.len().min(from + usize::from(b % 5)) };
-                let mark = Mark::new("log.read").with("log", "a").with("from", from);
-                let mark = mark.with("digests", entries[from..until].to_vec());
-                teller.tell(10, if until < entries.len() { mark.with("until", until) } else { mark });
+                let fact = Fact::new("log.read").with("log", "a").with("from", from);
+                let fact = fact.with("digests", entries[from..until].to_vec());
+                teller.tell(10, if until < entries.len() { fact.with("until", until) } else { fact });
             }
         }
     }
     teller.tell(
         10,
-        Mark::new("log.read").with("log", "a").with("from", trimmed).with("digests", entries[trimmed..].to_vec()),
+        Fact::new("log.read").with("log", "a").with("from", trimmed).with("digests", entries[trimmed..].to_vec()),
     );
     teller.facts
 }
@@ -196,12 +196,12 @@ fn generate(steps: &[Step]) -> Vec<Observed> {
 fn last_read(facts: &[Observed], pick: usize) -> Option<(usize, usize)> {
     let last = facts.len() - 1;
     let from = facts[last].mark.number("from")?;
-    let acked = find(facts, "log.acked", pick, |_, mark| mark.number("index") >= Some(from))?;
+    let acked = find(facts, "log.acked", pick, |_, fact| fact.number("index") >= Some(from))?;
     Some((last, usize::try_from(facts[acked].mark.number("index")? - from).ok()?))
 }
 
 fn digests(seen: &mut Observed) -> &mut Vec<Value> {
-    let fact = seen.mark.facts.iter_mut().find(|(name, _)| name == "digests").expect("a read has digests");
+    let fact = seen.mark.fields.iter_mut().find(|(name, _)| name == "digests").expect("a read has digests");
     let Value::List(digests) = &mut fact.1 else { panic!("digests are a list") };
     digests
 }

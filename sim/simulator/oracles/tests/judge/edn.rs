@@ -84,7 +84,7 @@ fn unknown_outcomes_use_their_process_up() {
 fn a_history_that_makes_no_sense_is_refused() {
     let story = "client history.complete id=1 outcome=ok output=0";
     let error = write_edn(&mut Vec::new(), &observed(story)).expect_err("nothing was invoked");
-    assert!(matches!(&error, EdnError::Marks(violation) if violation.invariant == "MARKS"), "{error}");
+    assert!(matches!(&error, EdnError::Facts(violation) if violation.invariant == "MARKS"), "{error}");
 }
 
 #[test]

@@ -2,7 +2,7 @@
 
 use crate::kind;
 use component::trial::{Step, Teller, check, check_generated, find, set};
-use contract::{Mark, Observed};
+use contract::{Fact, Observed};
 
 #[test]
 fn replicas_and_incarnations_that_agree_are_accepted() {
@@ -128,7 +128,7 @@ fn generate(steps: &[Step]) -> Vec<Observed> {
         let who = usize::from(a % 3);
         let kind = match what % 8 {
             0 => {
-                teller.tell_as(who as u32, incarnation[who], Mark::new("system.exit").with("reason", "crash"));
+                teller.tell_as(who as u32, incarnation[who], Fact::new("system.exit").with("reason", "crash"));
                 incarnation[who] += 1;
                 lsn[who] = u64::from(b % 8).min(lsn[who]);
                 continue;
@@ -142,15 +142,15 @@ fn generate(steps: &[Step]) -> Vec<Observed> {
                 "fold.applied"
             }
         };
-        let mark = Mark::new(kind).with("machine", "m").with("lsn", lsn[who]).with("digest", lsn[who] * 17 + 5);
-        teller.tell_as(who as u32, incarnation[who], mark);
+        let fact = Fact::new(kind).with("machine", "m").with("lsn", lsn[who]).with("digest", lsn[who] * 17 + 5);
+        teller.tell_as(who as u32, incarnation[who], fact);
     }
     teller.facts
 }
 
 fn differs(facts: &mut Vec<Observed>, pick: usize, kind: &str) -> bool {
-    let twice = |at: usize, mark: &Mark| {
-        facts.iter().enumerate().any(|(other, seen)| other != at && seen.mark.number("lsn") == mark.number("lsn"))
+    let twice = |at: usize, fact: &Fact| {
+        facts.iter().enumerate().any(|(other, seen)| other != at && seen.mark.number("lsn") == fact.number("lsn"))
     };
     let Some(at) = find(facts, kind, pick, twice) else { return false };
     set(&mut facts[at], "digest", "wrong");
@@ -166,7 +166,7 @@ fn loaded_differs(facts: &mut Vec<Observed>, pick: usize) -> bool {
 }
 
 fn goes_back(facts: &mut Vec<Observed>, pick: usize) -> bool {
-    let Some(at) = find(facts, "fold.applied", pick, |_, mark| mark.number("lsn") > Some(0)) else { return false };
+    let Some(at) = find(facts, "fold.applied", pick, |_, fact| fact.number("lsn") > Some(0)) else { return false };
     let mut back = facts[at].clone();
     let lsn = back.mark.number("lsn").unwrap_or(0) - 1;
     set(&mut back, "lsn", lsn);

@@ -2,7 +2,7 @@
 
 use crate::kind;
 use component::trial::{each_case, observed, told, verdict};
-use contract::{Mark, Value};
+use contract::{Fact, Value};
 use oracles::{fuzz_fact, fuzz_history, parse_fact, read_edn, read_facts};
 
 const LINES: [&str; 3] = [
@@ -17,7 +17,7 @@ fn all_forms_give_one_fact_and_no_number_is_rounded() {
     for line in LINES {
         assert_eq!(
             parse_fact(line.as_bytes()),
-            Ok(Mark::new("log.read").with("digests", digests.clone()).with("log", "a"))
+            Ok(Fact::new("log.read").with("digests", digests.clone()).with("log", "a"))
         );
     }
     for value in ["-9223372036854775809", "1.5", "18446744073709551616", "{}"] {

@@ -2,7 +2,7 @@
 
 use crate::kind;
 use component::trial::{Step, Teller, check, check_generated, find};
-use contract::{Mark, Observed};
+use contract::{Fact, Observed};
 
 #[test]
 fn leaders_of_different_epochs_are_accepted_in_any_order() {
@@ -85,8 +85,8 @@ fn generate(steps: &[Step]) -> Vec<Observed> {
         let (who, group) = (usize::from(who % 3), usize::from(group % 2));
         incarnations[who] += u32::from(skipped > 200);
         epochs[group] += 1 + u64::from(skipped % 3);
-        let mark = Mark::new("leader.elected").with("group", ["a", "b"][group]).with("epoch", epochs[group]);
-        teller.tell_as(who as u32, incarnations[who], mark);
+        let fact = Fact::new("leader.elected").with("group", ["a", "b"][group]).with("epoch", epochs[group]);
+        teller.tell_as(who as u32, incarnations[who], fact);
     }
     teller.facts
 }

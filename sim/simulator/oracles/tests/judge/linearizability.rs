@@ -3,7 +3,7 @@
 use crate::kind;
 use component::trial::{Step, Teller, check, check_generated, find, observed, set};
 use contract::history::{Done, Op, Outcome};
-use contract::{Mark, Observed, Value};
+use contract::{Fact, Observed, Value};
 use oracles::DynOracle;
 use oracles::linearizability::Linearizability;
 
@@ -356,16 +356,16 @@ fn many_operations_of_unknown_outcome_stay_cheap() {
     assert_eq!((judge.judged(), judge.undecided()), (3_800, 0));
 }
 
-pub fn invoke(id: u64, action: &'static str, input: impl Into<Value>) -> Mark {
-    Op { id, action, input: input.into() }.into_mark()
+pub fn invoke(id: u64, action: &'static str, input: impl Into<Value>) -> Fact {
+    Op { id, action, input: input.into() }.into_fact()
 }
 
-pub fn complete(id: u64, outcome: Outcome, output: impl Into<Value>) -> Mark {
-    Done { id, outcome, output: output.into() }.into_mark()
+pub fn complete(id: u64, outcome: Outcome, output: impl Into<Value>) -> Fact {
+    Done { id, outcome, output: output.into() }.into_fact()
 }
 
-pub fn apply(op: u64, key: &Value, version: u64) -> Mark {
-    Mark::new("apply").with("op", op).with("key", key.clone()).with("version", version)
+pub fn apply(op: u64, key: &Value, version: u64) -> Fact {
+    Fact::new("apply").with("op", op).with("key", key.clone()).with("version", version)
 }
 
 /// A client of the system below.
@@ -436,19 +436,19 @@ fn perform(registers: &mut [(u64, Value); 2], teller: &mut Teller, op: u64, acti
     if output == Value::from(true) {
         *register = (register.0 + 1, facts[facts.len() - 1].clone());
     }
-    let mark = apply(op, &facts[0], register.0);
-    teller.tell(1, mark.clone());
+    let fact = apply(op, &facts[0], register.0);
+    teller.tell(1, fact.clone());
     if op.is_multiple_of(3) {
-        teller.tell(2, mark);
+        teller.tell(2, fact);
     }
     output
 }
 
 fn completed_read(facts: &[Observed], pick: usize) -> Option<usize> {
-    let is_read = |_: usize, mark: &Mark| {
-        let id = mark.number("id");
+    let is_read = |_: usize, fact: &Fact| {
+        let id = fact.number("id");
         let invoked = facts.iter().find(|seen| seen.mark.kind == "history.invoke" && seen.mark.number("id") == id);
-        mark.text("outcome") == Some("ok") && invoked.is_some_and(|seen| seen.mark.text("action") == Some("read"))
+        fact.text("outcome") == Some("ok") && invoked.is_some_and(|seen| seen.mark.text("action") == Some("read"))
     };
     find(facts, "history.complete", pick, is_read)
 }

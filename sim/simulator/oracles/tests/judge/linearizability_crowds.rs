@@ -65,8 +65,8 @@ fn crowd(
 /// Gives one read the result of another one nearby, which may or may not be possible.
 fn confuse_reads(facts: &mut [Observed], random: &mut Random) {
     let mut read_in = |range: std::ops::Range<usize>| {
-        find(facts, "history.complete", random.below(1_000), |at, mark| {
-            range.contains(&at) && mark.number("output").is_some()
+        find(facts, "history.complete", random.below(1_000), |at, fact| {
+            range.contains(&at) && fact.number("output").is_some()
         })
     };
     let Some(to) = read_in(0..usize::MAX) else { return };

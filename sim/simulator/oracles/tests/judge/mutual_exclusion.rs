@@ -2,7 +2,7 @@
 
 use crate::kind;
 use component::trial::{Step, Teller, check, check_generated, find, set};
-use contract::{Mark, Observed};
+use contract::{Fact, Observed};
 
 #[test]
 fn a_hard_lock_that_goes_from_hand_to_hand_is_accepted() {
@@ -164,7 +164,7 @@ fn generate(steps: &[Step]) -> Vec<Observed> {
     let mut hard: Option<(u32, u64)> = None;
     let mut lease: Option<(u32, u64)> = None;
     let acquired = |lock: &'static str, who: u32, token: u64| {
-        Mark::new("lock.acquired").with("lock", lock).with("holder", format!("p{who}")).with("token", token)
+        Fact::new("lock.acquired").with("lock", lock).with("holder", format!("p{who}")).with("token", token)
     };
     for &(what, a, b) in steps {
         let who = u32::from(a % 3);
@@ -176,8 +176,8 @@ fn generate(steps: &[Step]) -> Vec<Observed> {
             }
             (1, Some((who, token)), _) => {
                 hard = None;
-                let mark = Mark::new("lock.released").with("lock", "hard").with("holder", format!("p{who}"));
-                teller.tell(who, mark.with("token", token));
+                let fact = Fact::new("lock.released").with("lock", "hard").with("holder", format!("p{who}"));
+                teller.tell(who, fact.with("token", token));
             }
             (2, ..) => {
                 token += 1;
@@ -188,12 +188,12 @@ fn generate(steps: &[Step]) -> Vec<Observed> {
                 highest = token;
                 teller.tell(
                     9,
-                    Mark::new("resource.write").with("resource", "r").with("token", token).with("lock", "lease"),
+                    Fact::new("resource.write").with("resource", "r").with("token", token).with("lock", "lease"),
                 );
             }
             (5, ..) if b < 80 => {
                 hard = hard.filter(|(holder, _)| *holder != who);
-                teller.tell(who, Mark::new("system.exit").with("reason", "crash"));
+                teller.tell(who, Fact::new("system.exit").with("reason", "crash"));
             }
             _ => {}
         }
@@ -202,7 +202,7 @@ fn generate(steps: &[Step]) -> Vec<Observed> {
 }
 
 fn second_holder(facts: &mut Vec<Observed>, pick: usize) -> bool {
-    let Some(at) = find(facts, "lock.acquired", pick, |_, mark| mark.flag("hard") == Some(true)) else { return false };
+    let Some(at) = find(facts, "lock.acquired", pick, |_, fact| fact.flag("hard") == Some(true)) else { return false };
     let mut second = facts[at].clone();
     second.process.0 += 100;
     set(&mut second, "token", 1_000_000u64);
@@ -221,7 +221,7 @@ fn token_again(facts: &mut Vec<Observed>, pick: usize) -> bool {
 fn zombie_write(facts: &mut Vec<Observed>, pick: usize) -> bool {
     let Some(at) = find(facts, "resource.write", pick, |_, _| true) else { return false };
     let mut late = facts[at].clone();
-    let Some(last) = find(facts, "resource.write", 0, |_, mark| mark.number("token") > late.mark.number("token"))
+    let Some(last) = find(facts, "resource.write", 0, |_, fact| fact.number("token") > late.mark.number("token"))
     else {
         return false;
     };

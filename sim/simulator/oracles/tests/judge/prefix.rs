@@ -2,7 +2,7 @@
 
 use crate::kind;
 use component::trial::{Step, Teller, check, check_generated, find, set};
-use contract::{Mark, Observed};
+use contract::{Fact, Observed};
 
 #[test]
 fn consumers_at_their_own_pace_are_accepted() {
@@ -131,7 +131,7 @@ fn generate(steps: &[Step]) -> Vec<Observed> {
     for &(what, a, _) in steps {
         let who = usize::from(a % 2);
         let consumer = ["x", "y"][who];
-        let stream = |kind| Mark::new(kind).with("stream", "s");
+        let stream = |kind| Fact::new(kind).with("stream", "s");
         match what % 6 {
             0..3 => {
                 teller.tell(3, stream("stream.published").with("lsn", published).with("digest", published * 31 + 1));
@@ -142,8 +142,8 @@ fn generate(steps: &[Step]) -> Vec<Observed> {
                 teller.tell(1, stream("stream.subscribed").with("consumer", consumer).with("from", next[who]));
             }
             _ if next[who] < published => {
-                let mark = stream("stream.delivered").with("consumer", consumer).with("lsn", next[who]);
-                teller.tell(1, mark.with("digest", next[who] * 31 + 1));
+                let fact = stream("stream.delivered").with("consumer", consumer).with("lsn", next[who]);
+                teller.tell(1, fact.with("digest", next[who] * 31 + 1));
                 next[who] += 1;
             }
             _ => {}
@@ -159,8 +159,8 @@ fn delivered_again(facts: &mut Vec<Observed>, pick: usize) -> bool {
 }
 
 fn left_out(facts: &mut Vec<Observed>, pick: usize) -> bool {
-    let next_is_delivered = |at: usize, mark: &Mark| {
-        let consumer = mark.text("consumer");
+    let next_is_delivered = |at: usize, fact: &Fact| {
+        let consumer = fact.text("consumer");
         let mut after = facts[at + 1..].iter().filter(|seen| seen.mark.text("consumer") == consumer);
         after.next().is_some_and(|seen| seen.mark.kind == "stream.delivered")
     };

@@ -2,7 +2,7 @@
 
 use crate::kind;
 use component::trial::{Step, Teller, check, check_generated, find, same, set};
-use contract::{Mark, Observed};
+use contract::{Fact, Observed};
 
 #[test]
 fn sessions_that_go_forward_are_accepted() {
@@ -135,15 +135,15 @@ fn generate(steps: &[Step]) -> Vec<Observed> {
     let (mut newest, mut least) = ([0u64; 2], [[0u64; 2]; 3]);
     for &(what, a, b) in steps {
         let (who, key) = (usize::from(a % 3), usize::from(what % 2));
-        let mark = |kind| Mark::new(kind).with("session", format!("s{who}")).with("key", ["k", "l"][key]);
+        let fact = |kind| Fact::new(kind).with("session", format!("s{who}")).with("key", ["k", "l"][key]);
         if what % 6 < 2 {
             newest[key] += 1;
             least[who][key] = newest[key];
-            teller.tell(who as u32, mark("session.wrote").with("version", newest[key]));
+            teller.tell(who as u32, fact("session.wrote").with("version", newest[key]));
         } else {
             let version = (least[who][key] + u64::from(b % 3)).min(newest[key]);
             least[who][key] = version;
-            teller.tell(who as u32, mark("session.read").with("version", version));
+            teller.tell(who as u32, fact("session.read").with("version", version));
         }
     }
     teller.facts
@@ -151,11 +151,11 @@ fn generate(steps: &[Step]) -> Vec<Observed> {
 
 /// After a fact of `kind` with a version above one, its session reports `then` with the version before that.
 fn back(facts: &mut Vec<Observed>, pick: usize, kind: &str, then: &'static str) -> bool {
-    let own = |at: usize, mark: &Mark, verb: &str| {
+    let own = |at: usize, fact: &Fact, verb: &str| {
         let mut before = facts[..at].iter().map(|seen| &seen.mark);
-        before.any(|earlier| earlier.kind == verb && same(earlier, mark, &["session", "key", "version"]))
+        before.any(|earlier| earlier.kind == verb && same(earlier, fact, &["session", "key", "version"]))
     };
-    let fits = |at: usize, mark: &Mark| mark.number("version") > Some(1) && !own(at, mark, "session.wrote");
+    let fits = |at: usize, fact: &Fact| fact.number("version") > Some(1) && !own(at, fact, "session.wrote");
     let Some(at) = find(facts, kind, pick, fits) else { return false };
     // If the session wrote the key before, the older version could break another guarantee instead.
     let session = facts[at].mark.clone();

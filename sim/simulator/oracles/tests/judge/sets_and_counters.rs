@@ -72,12 +72,12 @@ fn compare([oracle, update, read]: [&'static str; 3], all: &[Operation], output:
     let mut teller = Teller::default();
     for time in 0..2 * all.len() {
         let (id, it) = (0..).zip(all).find(|(_, it)| it.begin == time || it.end == time).expect("all are used");
-        let mark = match (it.begin == time, it.is_read) {
+        let fact = match (it.begin == time, it.is_read) {
             (true, true) => invoke(id, read, "k"),
             (true, false) => invoke(id, update, vec!["k".into(), text(it.number)]),
             (false, _) => complete(id, it.outcome, output(it.number)),
         };
-        teller.tell(1, mark);
+        teller.tell(1, fact);
     }
     let found = verdict(kind(oracle), &teller.facts).0;
     assert_eq!(found.is_none(), is_valid, "{found:?}\n{}", told(&teller.facts));

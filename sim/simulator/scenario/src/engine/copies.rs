@@ -114,9 +114,9 @@ pub(crate) struct CopyOracles {
 
 impl CopyOracles {
     /// Processes the run's next facts.
-    pub(crate) fn observe(&mut self, marks: &[Observed]) {
-        for mark in marks {
-            self.judge.observe(mark);
+    pub(crate) fn observe(&mut self, facts: &[Observed]) {
+        for fact in facts {
+            self.judge.observe(fact);
         }
     }
 

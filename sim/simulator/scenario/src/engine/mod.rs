@@ -66,7 +66,7 @@ pub struct Engine {
     /// The end of the current slice, if single steps have begun it.
     slice: Option<Time>,
     /// A reused buffer for the facts that the oracles have yet to see.
-    marks: Vec<Observed>,
+    facts: Vec<Observed>,
     /// All facts so far, if they are recorded.
     history: Option<Vec<Observed>>,
     firings: Option<Box<Firings>>,
@@ -209,7 +209,7 @@ impl Engine {
             seed: drawn.seed,
             phase: Phase::Storm(Time::ZERO + drawn.safety),
             slice: None,
-            marks: Vec::new(),
+            facts: Vec::new(),
             history: None,
             firings: None,
             checks: VecDeque::new(),
@@ -308,7 +308,7 @@ impl Engine {
             None => world.run_until(limit),
         });
         self.firings = firings;
-        self.check_marks(ran)
+        self.check_facts(ran)
     }
 
     /// Takes the facts recorded since the last call. Empty unless the engine is [`Engine::recording`].
@@ -327,17 +327,17 @@ impl Engine {
     }
 
     /// Passes the new facts to the oracles. Returns what `ran` holds, or `None` if the run is over.
-    fn check_marks<T>(&mut self, ran: Result<T, End>) -> Option<T> {
-        self.world.take_marks(&mut self.marks);
+    fn check_facts<T>(&mut self, ran: Result<T, End>) -> Option<T> {
+        self.world.take_facts(&mut self.facts);
         self.judge.note_faults(&self.world);
         if let Some(copy_oracles) = &mut self.copy_oracles {
-            copy_oracles.observe(&self.marks);
+            copy_oracles.observe(&self.facts);
         }
-        let is_valid = self.marks.iter().all(|mark| self.judge.observe(mark));
+        let is_valid = self.facts.iter().all(|fact| self.judge.observe(fact));
         if let Some(history) = &mut self.history {
-            history.append(&mut self.marks);
+            history.append(&mut self.facts);
         }
-        self.marks.clear();
+        self.facts.clear();
         match self.refuse_calls_to_actors().and(ran) {
             // The facts precede any panic, so their violation is reported instead.
             _ if !is_valid => self.phase = Phase::Over(self.end_after_violation()),
@@ -489,8 +489,8 @@ impl Engine {
         }
         if self.judge.panel.wants_files() {
             let core = self.core();
-            self.marks.extend(core.into_iter().filter_map(|node| self.world.listing(node)));
-            if self.check_marks(Ok(())).is_none() {
+            self.facts.extend(core.into_iter().filter_map(|node| self.world.listing(node)));
+            if self.check_facts(Ok(())).is_none() {
                 return false;
             }
         }

@@ -27,7 +27,7 @@ impl Engine {
         (self.around_steps)(Some(self.world.events() + 1));
         let ran = self.run_handlers(|world| world.step_until(stop.unwrap_or(limit)));
         (self.around_steps)(None);
-        if let Some(Some(progress)) = self.check_marks(ran) {
+        if let Some(Some(progress)) = self.check_facts(ran) {
             if !self.perform_next_stop(limit) {
                 self.end_slice(progress);
             }

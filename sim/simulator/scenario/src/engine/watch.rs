@@ -163,8 +163,8 @@ impl Engine {
         }
         if self.judge.final_checks.are_open() {
             let forgives = self.judge.final_checks.has_relapsed() && self.forgives_relapses();
-            self.marks.extend(self.judge.final_checks.decide(now, forgives));
-            self.check_marks(Ok(()));
+            self.facts.extend(self.judge.final_checks.decide(now, forgives));
+            self.check_facts(Ok(()));
             // A failure that was stored without the role stays the same failure.
             if self.judge.violation().map(oracles::Violation::signature) != self.known_failure {
                 self.judge.locate_loss();

@@ -21,20 +21,20 @@ pub(super) fn bias(scenario: &mut Scenario, draws: Draws, lessons: &Lessons) {
             continue;
         }
         let salt = rng.next_u64();
-        let marks = lessons.marks_on(scenario, &fault.targets);
+        let facts = lessons.facts_on(scenario, &fault.targets);
         // The smallest hash is chosen, so that adding a kind of fact to the system changes few of the choices.
-        let mark = marks.into_iter().min_by_key(|mark| xxh3_64_with_seed(mark.as_bytes(), salt));
-        scenario.faults[slot].set_awaited(mark.map(ToString::to_string).as_deref());
+        let fact = facts.into_iter().min_by_key(|fact| xxh3_64_with_seed(fact.as_bytes(), salt));
+        scenario.faults[slot].set_awaited(fact.map(ToString::to_string).as_deref());
     }
 }
 
 impl Scenario {
     /// The scenario with about half of its eligible faults waiting for this kind of fact.
-    pub fn aimed(&self, seed: u64, mark: &str) -> Scenario {
-        let mut aimed = Scenario { aim: Some(mark.to_owned()), ..self.clone() };
+    pub fn aimed(&self, seed: u64, fact: &str) -> Scenario {
+        let mut aimed = Scenario { aim: Some(fact.to_owned()), ..self.clone() };
         for (slot, fault) in aimed.faults.iter_mut().enumerate() {
             if can_wait(fault) && (Draws { seed }).one_in(&format!("explore/aim/{slot}"), 2) {
-                fault.set_awaited(Some(mark));
+                fault.set_awaited(Some(fact));
             }
         }
         aimed

@@ -7,7 +7,7 @@ use crate::draw::setup::Drawn;
 use crate::file::Scenario;
 use crate::registry::Registry;
 use crate::run::Keep;
-use contract::mark::Name;
+use contract::fact::Name;
 use contract::plan::PlanError;
 use contract::time::Duration;
 use contract::{NodeId, Observed};
@@ -22,7 +22,7 @@ const FIRST_SEED: u64 = u64::MAX - RUNS;
 #[derive(Clone, Debug)]
 pub struct Lessons {
     /// For each group of nodes, the kinds of facts that its processes emit, and in how many of the runs.
-    marks: Vec<BTreeMap<Name, u64>>,
+    facts: Vec<BTreeMap<Name, u64>>,
     /// The longest time that a run needed to finish its workload.
     pub busy: Duration,
     /// The states that the runs reached.
@@ -51,8 +51,8 @@ impl Scenario {
 impl Lessons {
     /// Empty lessons.
     pub(crate) fn empty(scenario: &Scenario) -> Lessons {
-        let marks = vec![BTreeMap::new(); scenario.groups.len()];
-        Lessons { marks, busy: Duration::ZERO, seen: Seen::default(), events: 0 }
+        let facts = vec![BTreeMap::new(); scenario.groups.len()];
+        Lessons { facts, busy: Duration::ZERO, seen: Seen::default(), events: 0 }
     }
 
     fn add(&mut self, scenario: &Scenario, registry: &Registry, drawn: &Drawn) {
@@ -63,28 +63,28 @@ impl Lessons {
         self.events += engine.world().events();
         let mut watch = Watch::new(&drawn.plan);
         let mut heard = BTreeSet::new();
-        for mark in engine.take_history() {
-            for state in watch.states(&mark) {
+        for fact in engine.take_history() {
+            for state in watch.states(&fact) {
                 self.seen.add(state);
             }
-            heard.extend(group(scenario, drawn, &mark).map(|group| (group, mark.mark.kind)));
+            heard.extend(group(scenario, drawn, &fact).map(|group| (group, fact.mark.kind)));
         }
         for (group, kind) in heard {
-            *self.marks[group].entry(kind).or_default() += 1;
+            *self.facts[group].entry(kind).or_default() += 1;
         }
     }
 
     /// The kinds of facts that processes on these nodes emit in at least half of the runs, sorted by name. A fault that
     /// waits for a rarer fact would hardly ever occur.
-    pub(crate) fn marks_on(&self, scenario: &Scenario, nodes: &[NodeId]) -> Vec<&Name> {
+    pub(crate) fn facts_on(&self, scenario: &Scenario, nodes: &[NodeId]) -> Vec<&Name> {
         let groups: BTreeSet<usize> = nodes.iter().filter_map(|node| scenario.group_of(*node)).collect();
-        let marks = groups.into_iter().flat_map(|group| &self.marks[group]);
-        let common: BTreeSet<&Name> = marks.filter(|(_, runs)| **runs >= RUNS / 2).map(|(kind, _)| kind).collect();
+        let facts = groups.into_iter().flat_map(|group| &self.facts[group]);
+        let common: BTreeSet<&Name> = facts.filter(|(_, runs)| **runs >= RUNS / 2).map(|(kind, _)| kind).collect();
         common.into_iter().collect()
     }
 }
 
 /// The group of the process that emitted the fact.
-fn group(scenario: &Scenario, drawn: &Drawn, mark: &Observed) -> Option<usize> {
-    scenario.group_of(drawn.plan.processes[mark.process.0 as usize].node)
+fn group(scenario: &Scenario, drawn: &Drawn, fact: &Observed) -> Option<usize> {
+    scenario.group_of(drawn.plan.processes[fact.process.0 as usize].node)
 }

@@ -48,7 +48,7 @@ impl Scenario {
         forks: &[Fork],
     ) -> Result<Scenario, PlanError> {
         let mut planned = match strategy {
-            Strategy::Uniform => aim.map_or_else(|| self.clone(), |mark| self.aimed(seed, mark)),
+            Strategy::Uniform => aim.map_or_else(|| self.clone(), |fact| self.aimed(seed, fact)),
             Strategy::Biased | Strategy::Pct => self.planned(strategy, seed, &self.learn(registry)?).into_owned(),
             Strategy::Nearby(nth) => self.nearby(seed, nth, &self.survey(registry, seed)?),
         };

@@ -49,10 +49,10 @@ pub struct Watch {
 #[derive(Clone, Copy, Debug)]
 struct Latest {
     process: usize,
-    mark: u64,
+    fact: u64,
 }
 
-const NO_MARK: Latest = Latest { process: usize::MAX, mark: 0 };
+const NO_FACT: Latest = Latest { process: usize::MAX, fact: 0 };
 
 impl Watch {
     /// For a run of that plan, from its start.
@@ -62,21 +62,21 @@ impl Watch {
             xxh3_64_with_seed(name.as_bytes(), xxh3_64(plan.nodes[process.node.0 as usize].role.as_bytes()))
         };
         let roles: Arc<[u64]> = plan.processes.iter().map(role).collect();
-        Watch { last: vec![[0; 2]; roles.len()], roles, latest: [NO_MARK; 2] }
+        Watch { last: vec![[0; 2]; roles.len()], roles, latest: [NO_FACT; 2] }
     }
 
     /// The states that this fact completes.
     pub fn states(&mut self, seen: &Observed) -> [u64; 2] {
         let process = seen.process.0 as usize;
-        let mark = xxh3_64_with_seed(seen.mark.kind.as_bytes(), self.roles[process]);
+        let fact = xxh3_64_with_seed(seen.mark.kind.as_bytes(), self.roles[process]);
         let [before, last] = self.last[process];
-        self.last[process] = [last, mark];
-        let elsewhere = self.latest.into_iter().find(|latest| latest.process != process).unwrap_or(NO_MARK).mark;
+        self.last[process] = [last, fact];
+        let elsewhere = self.latest.into_iter().find(|latest| latest.process != process).unwrap_or(NO_FACT).fact;
         if self.latest[0].process != process {
             self.latest[1] = self.latest[0];
         }
-        self.latest[0] = Latest { process, mark };
-        [hash(&[before, last, mark]), hash(&[elsewhere, mark])]
+        self.latest[0] = Latest { process, fact };
+        [hash(&[before, last, fact]), hash(&[elsewhere, fact])]
     }
 }
 
@@ -87,22 +87,22 @@ fn hash(parts: &[u64]) -> u64 {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use contract::{Mark, ProcessId, Time};
+    use contract::{Fact, ProcessId, Time};
 
     fn watch() -> Watch {
-        Watch { roles: Arc::new([1, 1, 2]), last: vec![[0; 2]; 3], latest: [NO_MARK; 2] }
+        Watch { roles: Arc::new([1, 1, 2]), last: vec![[0; 2]; 3], latest: [NO_FACT; 2] }
     }
 
     fn said(watch: &mut Watch, process: u32, kind: &'static str) -> [u64; 2] {
-        let mark = Mark::new(kind).with("number", u64::from(process));
-        watch.states(&Observed { at: Time(0), process: ProcessId(process), incarnation: 1, event: 0, mark })
+        let fact = Fact::new(kind).with("number", u64::from(process));
+        watch.states(&Observed { at: Time(0), process: ProcessId(process), incarnation: 1, event: 0, mark: fact })
     }
 
     #[test]
     fn a_state_depends_on_roles_and_order_and_not_on_which_node_it_was() {
-        let run = |marks: &[(u32, &'static str)]| {
+        let run = |facts: &[(u32, &'static str)]| {
             let mut watch = watch();
-            let states = marks.iter().map(|(process, kind)| said(&mut watch, *process, kind));
+            let states = facts.iter().map(|(process, kind)| said(&mut watch, *process, kind));
             states.last().unwrap_or_default()
         };
         let base = run(&[(0, "a"), (0, "b"), (0, "c")]);

@@ -33,7 +33,7 @@ pub enum Form {
     /// Any text.
     Text,
     /// A kind of fact, or a list of them.
-    Marks,
+    Facts,
     /// The path of a scenario file.
     File,
     /// A whole number between these two.
@@ -96,7 +96,7 @@ pub enum Vocabulary {
     /// File systems that a disk may behave like.
     Profile,
     /// Kinds of facts: `component.name`.
-    Mark,
+    Fact,
 }
 
 /// A table of keys that code of their own reads: `name: form, "about";`.
@@ -158,7 +158,7 @@ impl Form {
                 return (format!("a whole number from {least} or a span of them"), "\"100..5000\"".into());
             }
             Form::Occurrences => ("a list of whole numbers from 1", "[1, 4]"),
-            Form::Marks => ("a kind of fact or a list of them", "[\"leader.elected\"]"),
+            Form::Facts => ("a kind of fact or a list of them", "[\"leader.elected\"]"),
             Form::Identities => ("one identity of 16 hexadecimal digits or a list of them", "[\"0123456789abcdef\"]"),
             Form::Time => ("a duration", "\"120s\""),
             Form::Span => ("a duration or a span of durations", "\"5s..20s\""),
@@ -198,7 +198,7 @@ impl Vocabulary {
             Vocabulary::Defect => ("a planted defect", "\"P01\""),
             Vocabulary::Scope => ("a scope", "\"zone\""),
             Vocabulary::Profile => ("a file system profile", "\"posix-min\""),
-            Vocabulary::Mark => ("a kind of fact", "\"system.boot\""),
+            Vocabulary::Fact => ("a kind of fact", "\"system.boot\""),
         }
     }
 
@@ -217,7 +217,7 @@ impl Vocabulary {
             Vocabulary::Defect => registry.defects.iter().map(|defect| defect.id).collect(),
             Vocabulary::Scope => Scope::ALL.iter().map(|(word, _)| *word).collect(),
             Vocabulary::Profile => Profile::all().map(Profile::name).collect(),
-            Vocabulary::Target | Vocabulary::Mark => Vec::new(),
+            Vocabulary::Target | Vocabulary::Fact => Vec::new(),
         }
     }
 }

@@ -275,7 +275,7 @@ pub(super) fn read_expect(section: &Section<'_>) -> Expect {
     let stated = defect.and_then(|id| section.registry.defect(id)).map(|defect| defect.oracle);
     let caught_by = section.known("caught_by").pop().or(stated);
     check_catcher(section, &oracles, caught_by);
-    let reached = section.names("reached").into_iter().flatten().map(|(mark, _)| mark.to_owned()).collect();
+    let reached = section.names("reached").into_iter().flatten().map(|(fact, _)| fact.to_owned()).collect();
     let [panic, signature, origin] = ["panic", "signature", "origin"].map(|key| section.read(key));
     Expect { oracles, reached, defect, partner: None, caught_by, panic, signature, origin }
 }

@@ -10,7 +10,7 @@ use kernel::{Family, FaultKind, FaultVariant, Span};
 use std::collections::BTreeSet;
 
 /// The facts that the simulator itself emits.
-const SYSTEM_MARKS: [&str; 2] = ["system.boot", "system.exit"];
+const SYSTEM_FACTS: [&str; 2] = ["system.boot", "system.exit"];
 
 /// Reads a fault; `None` if its kind is unknown.
 pub(crate) fn read_fault(section: &Section<'_>, scenario: &Scenario) -> Option<FaultEntry> {
@@ -206,9 +206,9 @@ fn read_after(section: &Section<'_>) -> Option<String> {
     let is_word = |word: &str| {
         !word.is_empty() && word.bytes().all(|b| b.is_ascii_lowercase() || b.is_ascii_digit() || b == b'_')
     };
-    if kind.starts_with("system.") || nearest(kind, SYSTEM_MARKS).is_some() {
-        if !SYSTEM_MARKS.contains(&kind) {
-            section.sink.push(unknown("kind of fact", kind, place, &SYSTEM_MARKS));
+    if kind.starts_with("system.") || nearest(kind, SYSTEM_FACTS).is_some() {
+        if !SYSTEM_FACTS.contains(&kind) {
+            section.sink.push(unknown("kind of fact", kind, place, &SYSTEM_FACTS));
         }
         return Some(kind.to_owned());
     }

@@ -90,7 +90,7 @@ impl<'a> Section<'a> {
         let value = self.get(name)?;
         let text = |item: &'a Placed<'a>| Some((item.get_ref().as_str()?, item.span()));
         let names = match (value.get_ref().as_array(), key.form) {
-            (Some(list), Form::Names(_) | Form::Marks) => list.iter().map(text).collect(),
+            (Some(list), Form::Names(_) | Form::Facts) => list.iter().map(text).collect(),
             _ => text(value).map(|name| vec![name]),
         };
         self.taken(key, value, names.ok_or(Bad::Type))

@@ -19,7 +19,7 @@ const NUMBERS: &str = r"^\d+(\s*\.\.\s*\d+)?$";
 /// One or two rates per second.
 const RATES: &str = r"^\d+(\.\d{1,6})?(\s*\.\.\s*\d+(\.\d{1,6})?)?$";
 /// The kind of a fact: a component and a name.
-const MARK: &str = r"^[a-z0-9_]+(\.[a-z0-9_]+)+$";
+const FACT_KIND: &str = r"^[a-z0-9_]+(\.[a-z0-9_]+)+$";
 
 /// The schema of a whole file.
 pub fn schema(registry: &Registry) -> Value {
@@ -48,7 +48,7 @@ fn object<'a>(properties: impl Iterator<Item = (&'a str, Value)>) -> Value {
 fn property(key: &Key, registry: &Registry) -> Value {
     let mut schema = match key.form {
         Form::Text | Form::File => json!({ "type": "string" }),
-        Form::Marks => json!({ "anyOf": [{ "type": "string" }, { "type": "array", "items": { "type": "string" } }] }),
+        Form::Facts => json!({ "anyOf": [{ "type": "string" }, { "type": "array", "items": { "type": "string" } }] }),
         Form::Integer(least, most) => json!({ "type": "integer", "minimum": least, "maximum": most }),
         Form::Occurrences if key.name == "draws" => {
             json!({ "type": "array", "items": { "type": "integer", "minimum": 0 } })
@@ -98,7 +98,7 @@ fn name(vocabulary: Vocabulary, registry: &Registry) -> Value {
     match vocabulary {
         // The names of nodes depend on the file.
         Vocabulary::Target => json!({ "type": "string" }),
-        Vocabulary::Mark => json!({ "type": "string", "pattern": MARK }),
+        Vocabulary::Fact => json!({ "type": "string", "pattern": FACT_KIND }),
         _ => json!({ "enum": vocabulary.names(registry) }),
     }
 }

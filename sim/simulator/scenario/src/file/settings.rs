@@ -223,7 +223,7 @@ settings! {
 
     [expect: ExpectOptions, EXPECT]
     oracles: Form::Names(Vocabulary::Oracle), "The oracles of this scenario; the default ones if left out. A client that is stuck fails a run in any case.";
-    reached: Form::Marks, "Kinds of facts that some run must report; otherwise the sweep is inconclusive.";
+    reached: Form::Facts, "Kinds of facts that some run must report; otherwise the sweep is inconclusive.";
     defect: Form::Name(Vocabulary::Defect), "The planted defect to switch on: the scenario is negative.";
     caught_by: Form::Name(Vocabulary::Oracle), "The oracle that must catch the defect.";
     panic: Form::Text, "A panic of a child actor or a program does not fail the run if its message contains this text.";
@@ -278,7 +278,7 @@ repeated! {
          seeds those to one role.";
     scope: Form::Name(Vocabulary::Scope),
         "Whether an occurrence affects one target (the default), the targets in one zone, or all of them.";
-    after: Form::Name(Vocabulary::Mark),
+    after: Form::Name(Vocabulary::Fact),
         "Delays each occurrence until just after a target reports a fact of this kind.";
     every: Form::Span, "The time from the end of one occurrence to the start of the next.";
     operations as Count: Form::Numbers(1, MANY),

@@ -10,7 +10,7 @@ use crate::judge::tested::Lateness;
 use crate::programs::node_logs::node_of;
 use contract::plan::Plan;
 use contract::program::Main;
-use contract::{Duration, Mark, Observed, ProcessId, Time, Value};
+use contract::{Duration, Observed, ProcessId, Time, Value};
 use oracles::delivery::Fact;
 use oracles::{Assertion, Facts};
 use std::collections::{BTreeMap, BTreeSet};
@@ -136,7 +136,7 @@ impl FinalChecks {
                 if let Some(Value::List(lines)) = seen.mark.get("lines").filter(|_| checker.is_outside) {
                     let ids =
                         lines.iter().filter(|it| matches!(it, Value::Text(text) if self.sent.contains_key(&**text)));
-                    seen.mark = Mark::new(CHECKED).with("lines", Value::List(ids.cloned().collect()));
+                    seen.mark = contract::Fact::new(CHECKED).with("lines", Value::List(ids.cloned().collect()));
                 }
                 checker.latest = Some(seen);
             }
@@ -261,8 +261,8 @@ impl FinalChecks {
     /// Returns the facts of the last round. If `forgives_relapses`, whatever once held after the faults counts.
     pub fn decide(&mut self, now: Time, forgives_relapses: bool) -> Vec<Observed> {
         let mut facts = Vec::new();
-        let mut state = |checker: &Checker, mark: Mark| {
-            facts.extend(checker.latest.as_ref().map(|latest| Observed { at: now, mark, ..*latest }));
+        let mut state = |checker: &Checker, fact: contract::Fact| {
+            facts.extend(checker.latest.as_ref().map(|latest| Observed { at: now, mark: fact, ..*latest }));
         };
         let counts = |it: &&Checker| !(forgives_relapses && it.has_relapsed());
         for checker in self.checkers.values().filter(counts).filter(|it| !it.lists_received || it.lines().is_none()) {
@@ -275,15 +275,15 @@ impl FinalChecks {
             let expired = listing.since_healing.iter().filter(|id| forgives_relapses && !listed.contains(id));
             received.extend(expired.map(|id| (first, id)));
             let consumer = || Value::from(*role);
-            state(first, Fact::Draining { consumer: consumer() }.into_mark());
+            state(first, Fact::Draining { consumer: consumer() }.into_fact());
             for (checker, message) in received {
-                state(checker, Fact::Received { consumer: consumer(), message: message.clone() }.into_mark());
+                state(checker, Fact::Received { consumer: consumer(), message: message.clone() }.into_fact());
             }
-            state(first, Fact::Drained { consumer: consumer() }.into_mark());
+            state(first, Fact::Drained { consumer: consumer() }.into_fact());
         }
         // The oracle `convergence` waits for a first client, and a scenario with checks needs none.
         if let Some(checker) = self.checkers.values().next().filter(|_| !self.has_clients) {
-            state(checker, Mark::new("workload.done"));
+            state(checker, contract::Fact::new("workload.done"));
         }
         self.is_decided = true;
         facts
@@ -382,14 +382,14 @@ fn why(failure: &Observed) -> &str {
     failure.mark.text("why").unwrap_or_default()
 }
 
-fn assertion(checker: &Checker) -> Mark {
+fn assertion(checker: &Checker) -> contract::Fact {
     let message = format!("`finally` of {} passes", checker.role);
-    let mark = Assertion::Always { message, condition: checker.lines().is_some() }.into_mark();
+    let fact = Assertion::Always { message, condition: checker.lines().is_some() }.into_fact();
     let text = |name| checker.latest.as_ref().and_then(|latest| latest.mark.text(name));
     match text("why").zip(text("shape")) {
         Some((why, shape)) => {
-            mark.with("details", why).with("shape", format!("`finally` of {} fails: {shape}", checker.role))
+            fact.with("details", why).with("shape", format!("`finally` of {} fails: {shape}", checker.role))
         }
-        None => mark,
+        None => fact,
     }
 }

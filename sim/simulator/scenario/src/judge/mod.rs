@@ -30,8 +30,8 @@ use crate::programs::node_logs::NodeLogs;
 use crate::programs::running::ErrorExit;
 use crate::programs::system_calls::CallLog;
 use crate::registry::Registry;
+use contract::fact::Name;
 use contract::history::INVOKE;
-use contract::mark::Name;
 use contract::plan::{Plan, ProcessPlan, RoleKind};
 use contract::{Duration, Observed, ProcessId, Time, Value};
 use kernel::World;
@@ -203,7 +203,7 @@ impl Judge {
             }
         } else if seen.mark.kind == BOOT {
             self.done.remove(&seen.process);
-        } else if seen.mark.kind == host_files::MARK {
+        } else if seen.mark.kind == host_files::KIND {
             self.host_files.see(&seen.mark);
         }
         if let Some(setup) = &mut self.setup {

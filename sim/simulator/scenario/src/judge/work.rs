@@ -1,9 +1,9 @@
 //! Counts the operations of a run that were invoked and that succeeded, by their kind. A system that refuses
 //! everything breaks no invariant, so only these counts show it.
 
+use contract::fact::Name;
 use contract::history::{COMPLETE, INVOKE, Outcome};
-use contract::mark::Name;
-use contract::{Mark, ProcessId};
+use contract::{Fact, ProcessId};
 use oracles::skipped::Preparation;
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -45,17 +45,17 @@ impl Work {
     }
 
     /// Counts an invocation or a completion. The oracles report malformed ones.
-    pub(crate) fn see(&mut self, mark: &Mark, client: ProcessId) {
-        let Some(id) = mark.number("id") else { return };
-        let prepares = self.preparation.see(mark, client);
-        if mark.kind == INVOKE {
-            let place = self.place_of(mark.text("action").unwrap_or(OTHER));
+    pub(crate) fn see(&mut self, fact: &Fact, client: ProcessId) {
+        let Some(id) = fact.number("id") else { return };
+        let prepares = self.preparation.see(fact, client);
+        if fact.kind == INVOKE {
+            let place = self.place_of(fact.text("action").unwrap_or(OTHER));
             self.actions[place].invoked += 1;
             self.actions[place].clients.extend((!prepares).then_some(client));
             self.open.insert(id, place);
         } else if let Some(place) = self.open.remove(&id) {
-            let is_error = mark.text("output").is_some_and(|output| output.starts_with(ERROR_REPLY));
-            let is_ok = mark.text("outcome") == Some(Outcome::Ok.word());
+            let is_error = fact.text("output").is_some_and(|output| output.starts_with(ERROR_REPLY));
+            let is_ok = fact.text("outcome") == Some(Outcome::Ok.word());
             self.actions[place].succeeded += u64::from(is_ok && !is_error);
         }
     }
@@ -120,8 +120,8 @@ mod tests {
     fn counted(operations: &[(&str, Outcome, &str)]) -> BTreeMap<Name, u64> {
         let mut work = Work::default();
         for (id, &(action, outcome, output)) in (0..).zip(operations) {
-            work.see(&Mark::new(INVOKE).with("id", id).with("action", action), ProcessId(0));
-            work.see(&Done { id, outcome, output: output.into() }.into_mark(), ProcessId(0));
+            work.see(&Fact::new(INVOKE).with("id", id).with("action", action), ProcessId(0));
+            work.see(&Done { id, outcome, output: output.into() }.into_fact(), ProcessId(0));
         }
         let mut coverage = BTreeMap::new();
         work.add_to(&mut coverage);
@@ -144,7 +144,7 @@ mod tests {
     fn only_the_actions_of_one_client_stand_beside_each_other() {
         let mut work = Work::default();
         for (id, (client, action)) in (0_u64..).zip([(1, "write"), (1, "delete"), (2, "verify")]) {
-            work.see(&Mark::new(INVOKE).with("id", id).with("action", action), ProcessId(client));
+            work.see(&Fact::new(INVOKE).with("id", id).with("action", action), ProcessId(client));
         }
         assert_eq!(work.actions_beside(|action| action == "write"), ["write", "delete"]);
     }

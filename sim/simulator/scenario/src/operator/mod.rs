@@ -16,7 +16,7 @@ use crate::file::slot::{ActionOptions, ActionSpec};
 use backup::Backup;
 use contract::plan::Plan;
 use contract::time::nanos;
-use contract::{Mark, NodeId, ProcessId, Wall, mark};
+use contract::{Fact, NodeId, ProcessId, Wall, mark};
 use identities::Identities;
 use kernel::World;
 use kernel::operator::Task;
@@ -86,16 +86,16 @@ struct Job {
 
 impl Job {
     /// Reports something about the job as a whole.
-    fn report(&self, world: &mut World, mark: Mark) {
+    fn report(&self, world: &mut World, fact: Fact) {
         let process = self.task.nodes.iter().find_map(|node| world.plan().on_node(*node).next());
-        world.report(&self.task, process.unwrap_or(ProcessId(0)), mark);
+        world.report(&self.task, process.unwrap_or(ProcessId(0)), fact);
     }
 
     /// Reports something about nodes, in the name of each of their processes.
-    fn report_each(&self, world: &mut World, nodes: &[NodeId], mark: &Mark) {
+    fn report_each(&self, world: &mut World, nodes: &[NodeId], fact: &Fact) {
         let processes: Vec<ProcessId> = nodes.iter().flat_map(|node| world.plan().on_node(*node)).collect();
         for process in processes {
-            world.report(&self.task, process, mark.clone());
+            world.report(&self.task, process, fact.clone());
         }
     }
 }
@@ -133,7 +133,7 @@ impl kernel::operator::Operator for Operator {
             has_wrong_volumes: false,
             unstamped: Vec::new(),
         };
-        job.report(world, Mark { kind: procedure.asked().into(), facts: Vec::new() });
+        job.report(world, Fact { kind: procedure.asked().into(), fields: Vec::new() });
         if procedure != Procedure::FillDisk {
             return self.jobs.push_back(job);
         }
@@ -143,7 +143,7 @@ impl kernel::operator::Operator for Operator {
         world.fill_disks(&job.task, free, is_permanent);
         let filled = mark!("operator.disk_filled", free = free, permanent = is_permanent);
         job.report_each(world, &job.task.nodes, &filled);
-        job.report(world, Mark { kind: procedure.done().into(), facts: Vec::new() });
+        job.report(world, Fact { kind: procedure.done().into(), fields: Vec::new() });
     }
 
     fn poll(&mut self, world: &mut World) {
@@ -152,7 +152,7 @@ impl kernel::operator::Operator for Operator {
                 return self.jobs.push_front(job);
             }
             let kind = if job.has_acted { job.action.procedure.done().into() } else { oracle::SKIPPED.into() };
-            job.report(world, Mark { kind, facts: Vec::new() });
+            job.report(world, Fact { kind, fields: Vec::new() });
             world.finish_task(&job.task);
             self.previous = None;
             if world.is_healed() {
@@ -165,8 +165,8 @@ impl kernel::operator::Operator for Operator {
         !self.jobs.is_empty()
     }
 
-    fn observe(&mut self, process: ProcessId, mark: &Mark, plan: &Plan) {
-        self.monitor.observe(process, mark, plan);
+    fn observe(&mut self, process: ProcessId, fact: &Fact, plan: &Plan) {
+        self.monitor.observe(process, fact, plan);
     }
 
     fn clone_box(&self) -> Box<dyn kernel::operator::Operator> {

@@ -1,7 +1,7 @@
 //! What the operator can see of the nodes: readiness, the end of a command, and why processes halt.
 
 use contract::plan::Plan;
-use contract::{Mark, NodeId, ProcessId};
+use contract::{Fact, NodeId, ProcessId};
 use kernel::World;
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -18,18 +18,18 @@ pub struct Monitor {
 struct Signal {
     process: ProcessId,
     node: NodeId,
-    mark: Mark,
+    fact: Fact,
 }
 
 impl Monitor {
-    pub fn observe(&mut self, process: ProcessId, mark: &Mark, plan: &Plan) {
-        match &*mark.kind {
+    pub fn observe(&mut self, process: ProcessId, fact: &Fact, plan: &Plan) {
+        match &*fact.kind {
             "system.boot" => {
                 self.signals.retain(|signal| signal.process != process);
                 self.done.remove(&process);
             }
             "system.exit" => {
-                if let Some(why) = mark.text("why") {
+                if let Some(why) = fact.text("why") {
                     self.halts.insert(process, why.to_owned());
                 }
             }
@@ -39,15 +39,15 @@ impl Monitor {
             _ => {}
         }
         let planned = &plan.processes[process.0 as usize];
-        if planned.blueprint.affects_readiness(&mark.kind) {
-            self.signals.push(Signal { process, node: planned.node, mark: mark.clone() });
+        if planned.blueprint.affects_readiness(&fact.kind) {
+            self.signals.push(Signal { process, node: planned.node, fact: fact.clone() });
         }
     }
 
     pub fn is_ready(&self, node: NodeId, world: &World) -> bool {
         remaining(node, world).all(|process| {
-            let mut marks = self.signals.iter().filter(|signal| signal.node == node).map(|signal| &signal.mark);
-            world.is_up(process) && world.plan().processes[process.0 as usize].blueprint.is_ready(&mut marks)
+            let mut facts = self.signals.iter().filter(|signal| signal.node == node).map(|signal| &signal.fact);
+            world.is_up(process) && world.plan().processes[process.0 as usize].blueprint.is_ready(&mut facts)
         })
     }
 

@@ -112,12 +112,12 @@ impl<'a> Stage<'a> {
             self.shortage = Some(caught.clone());
         }
         ran.map_err(|unwound| self.describe(&unwound))?;
-        let mut marks = Vec::new();
-        self.world.take_marks(&mut marks);
-        for seen in marks {
+        let mut facts = Vec::new();
+        self.world.take_facts(&mut facts);
+        for seen in facts {
             if seen.mark.kind == DONE {
                 self.commands.remove(&seen.process);
-            } else if seen.mark.kind == host_files::MARK {
+            } else if seen.mark.kind == host_files::KIND {
                 self.host_files.see(&seen.mark);
             } else if is_meant_as_assertion(&seen.mark) || seen.mark.kind == "delivery.sent" {
                 // A message may be on a disk, so a run may receive it. It is not due, because the servers were stopped.

@@ -1,20 +1,20 @@
 //! The files of this machine that the executables of a run have read. They are inputs, like the scenario.
 
-use contract::Mark;
+use contract::Fact;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeSet;
 
 /// The kind of the fact that reports such a file.
-pub const MARK: &str = "system.host_file";
+pub const KIND: &str = "system.host_file";
 /// The letters for each file.
 pub(crate) const WIDTH: usize = 3;
 const LETTERS: &[u8; 64] = b"0123456789ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz-_";
 
 /// `path` is that on the node, and `contents` a hash.
-pub fn mark(path: &str, contents: u64) -> Mark {
+pub fn mark(path: &str, contents: u64) -> Fact {
     let hash = xxhash_rust::xxh3::xxh3_64_with_seed(path.as_bytes(), contents);
     let digest: String = (0..WIDTH).map(|nth| char::from(LETTERS[(hash >> (6 * nth)) as usize % 64])).collect();
-    Mark::new(MARK).with("path", path).with("digest", digest)
+    Fact::new(KIND).with("path", path).with("digest", digest)
 }
 
 /// All that a run has read so far.
@@ -29,8 +29,8 @@ struct HostFile {
 }
 
 impl HostFiles {
-    pub(crate) fn see(&mut self, mark: &Mark) {
-        if let (Some(path), Some(digest)) = (mark.text("path"), mark.text("digest")) {
+    pub(crate) fn see(&mut self, fact: &Fact) {
+        if let (Some(path), Some(digest)) = (fact.text("path"), fact.text("digest")) {
             self.0.insert(HostFile { path: path.to_owned(), digest: digest.to_owned() });
         }
     }

@@ -19,11 +19,11 @@ impl Ended {
     pub fn take_logs(&mut self) -> Vec<String> {
         let mut logs = vec![Vec::new(); self.world.plan().nodes.len()];
         for (process, plan) in (0..).map(ProcessId).zip(&self.world.plan().processes) {
-            let marks = Vec::from_iter(
-                self.history.iter().filter(|it| it.process == process && it.mark.kind != host_files::MARK),
+            let facts = Vec::from_iter(
+                self.history.iter().filter(|it| it.process == process && it.mark.kind != host_files::KIND),
             );
             let (exits, others): (Vec<&Observed>, Vec<&Observed>) =
-                marks.iter().partition(|it| it.mark.kind == "system.exit");
+                facts.iter().partition(|it| it.mark.kind == "system.exit");
             let fact = |seen: &&Observed| (seen.at, format!("# {} {}", plan.name, seen.mark));
             let log = &mut logs[plan.node.0 as usize];
             log.extend(others.iter().map(fact));

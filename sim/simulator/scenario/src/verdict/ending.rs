@@ -13,7 +13,7 @@ use crate::programs::host_files;
 use crate::programs::system_calls::Unsimulated;
 use crate::units::{counted, show_roughly};
 use contract::Time;
-use contract::mark::Name;
+use contract::fact::Name;
 use kernel::FaultKind;
 
 impl Verdict {
@@ -32,7 +32,7 @@ impl Verdict {
             verdict.exit = Exit::Vacuous;
             verdict.facts.push(stall.clone());
         }
-        let host_files = verdict.coverage.remove(host_files::MARK).map(|_| judge.host_files.digests());
+        let host_files = verdict.coverage.remove(host_files::KIND).map(|_| judge.host_files.digests());
         let pending = if verdict.invariant.as_deref() == Some(LIVE) { judge.panel.pending() } else { Vec::new() };
         Verdict {
             also_waiting: pending.iter().skip(1).map(|(oracle, _)| (*oracle).to_owned()).collect(),

@@ -24,7 +24,7 @@ use crate::programs::running::ErrorExit;
 use crate::programs::system_calls::Unsimulated;
 use crate::verdict::disk_needs::DiskNeeds;
 use crate::verdict::token::Token;
-use contract::mark::Name;
+use contract::fact::Name;
 use contract::plan::Plan;
 use kernel::{FaultCount, FaultKind};
 use serde::{Deserialize, Serialize};

@@ -70,11 +70,11 @@ impl StoredRun {
     }
 
     fn difference(&self, now: &Verdict) -> Option<String> {
-        let missed = self.reached.iter().find(|mark| !now.coverage.contains_key(mark.as_str()));
+        let missed = self.reached.iter().find(|fact| !now.coverage.contains_key(fact.as_str()));
         let difference = match (self.signature, now.signature.as_deref().map(Token::digest), missed) {
             (Some(before), Some(now), _) if before != now => "it fails in another way",
             (None, Some(_), _) => "it fails",
-            (_, None, Some(mark)) => return Some(format!("it does not reach {mark}")),
+            (_, None, Some(fact)) => return Some(format!("it does not reach {fact}")),
             (Some(_), None, None) => "it no longer fails",
             _ if self.fingerprint.is_some_and(|before| now.fingerprint != Some(before)) => "its events differ",
             _ if self.fingerprint.is_none() && now.exit == Exit::Vacuous => "it is inconclusive",

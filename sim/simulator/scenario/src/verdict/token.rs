@@ -1,6 +1,6 @@
 //! The token that replays a run: `SP3:PATH:hash=H:seed=N:sig=S:fp=F:behaviour=N`.
 //!
-//! The token of an explored run also has `by=STRATEGY`, `aim=MARK` and `forks=PATH` between seed and signature, unless
+//! The token of an explored run also has `by=STRATEGY`, `aim=KIND` and `forks=PATH` between seed and signature, unless
 //! they are the defaults. That of a run with executables ends with `:files=DIGESTS`, or with `:inputs=HASH` of them if
 //! they would make it long.
 //!
@@ -158,8 +158,8 @@ impl fmt::Display for Token {
         if self.strategy != Strategy::default() {
             write!(f, ":by={}", String::from(self.strategy))?;
         }
-        if let Some(mark) = &self.aim {
-            write!(f, ":aim={mark}")?;
+        if let Some(fact) = &self.aim {
+            write!(f, ":aim={fact}")?;
         }
         if !self.forks.is_empty() {
             write!(f, ":forks={}", fork::show(&self.forks))?;

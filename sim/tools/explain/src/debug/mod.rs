@@ -71,8 +71,8 @@ impl Debugger {
         match words[0] {
             "next" => reached = (0..count(second, 1)?).all(|_| timeline.step()),
             "back" => timeline.back(count(second, 1)?),
-            "fact" => reached = timeline.to_mark(kind),
-            "backfact" if timeline.back_to_mark(kind) => {}
+            "fact" => reached = timeline.to_fact(kind),
+            "backfact" if timeline.back_to_fact(kind) => {}
             "backfact" => return Err(format!("there is no earlier fact `{kind}`")),
             "run" => while timeline.step() {},
             "goto" => timeline.go(target(kind)?),

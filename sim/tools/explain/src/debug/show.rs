@@ -12,7 +12,7 @@ use std::ops::Range;
 /// Events that `trace` shows by default.
 const TRACED: u64 = 20;
 /// Maximum number of facts listed per move. If a run was judged on a copy, all facts of the copy arrive in one move.
-const MARKS_SHOWN: usize = 8;
+const FACTS_SHOWN: usize = 8;
 
 /// The output of a command that only shows something, at least one line; `None` for other commands.
 pub fn look(debugger: &Debugger, words: &[&str]) -> Result<Option<Vec<String>>, Error> {
@@ -60,9 +60,9 @@ pub fn standing(debugger: &Debugger) -> Vec<String> {
     }
     lines.extend(world.last_events_in_brief(1).iter().map(|line| format!("  {}", event(line))));
     let name = |process: ProcessId| world.plan().processes.get(process.0 as usize).map_or("?", |it| &it.name);
-    let marks = timeline.here.marks.iter().take(MARKS_SHOWN);
-    lines.extend(marks.map(|seen| format!("  fact at {} by {}: {}", seen.at, name(seen.process), seen.mark)));
-    if let Some(more) = timeline.here.marks.len().checked_sub(MARKS_SHOWN).filter(|more| *more > 0) {
+    let facts = timeline.here.facts.iter().take(FACTS_SHOWN);
+    lines.extend(facts.map(|seen| format!("  fact at {} by {}: {}", seen.at, name(seen.process), seen.mark)));
+    if let Some(more) = timeline.here.facts.len().checked_sub(FACTS_SHOWN).filter(|more| *more > 0) {
         lines.push(format!("  and {}", counted(more, "more fact")));
     }
     lines

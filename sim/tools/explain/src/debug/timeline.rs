@@ -23,7 +23,7 @@ pub struct Moment {
     /// Moves since the start.
     pub moves: u64,
     /// The facts stated during the last move.
-    pub marks: Vec<Observed>,
+    pub facts: Vec<Observed>,
     /// The children so far.
     pub outline: Outline,
 }
@@ -59,12 +59,12 @@ impl Moment {
             Some(line) => {
                 // The act succeeded at this position before, and the state is the same, so it cannot fail.
                 let _ = act(&line.split(' ').collect::<Vec<_>>(), &mut self.engine);
-                self.marks.clear();
+                self.facts.clear();
             }
             None => {
                 self.engine.step();
-                self.marks = self.engine.take_history();
-                for seen in &self.marks {
+                self.facts = self.engine.take_history();
+                for seen in &self.facts {
                     self.outline.see(seen);
                 }
             }
@@ -73,8 +73,8 @@ impl Moment {
     }
 
     /// Whether a fact whose kind contains `kind` was stated during the last move.
-    fn has_mark(&self, kind: &str) -> bool {
-        self.marks.iter().any(|seen| seen.mark.kind.contains(kind))
+    fn has_fact(&self, kind: &str) -> bool {
+        self.facts.iter().any(|seen| seen.mark.kind.contains(kind))
     }
 }
 
@@ -100,7 +100,7 @@ impl Target {
 impl Timeline {
     /// A timeline that starts at the engine's current state.
     pub fn new(engine: Engine) -> Timeline {
-        let here = Moment { engine: engine.recording(), moves: 0, marks: Vec::new(), outline: Outline::default() };
+        let here = Moment { engine: engine.recording(), moves: 0, facts: Vec::new(), outline: Outline::default() };
         Timeline { checkpoints: vec![here.clone()], here, acts: BTreeMap::new() }
     }
 
@@ -118,15 +118,15 @@ impl Timeline {
     pub fn act(&mut self, words: &[&str]) -> Result<(), String> {
         act(words, &mut self.here.engine)?;
         self.here.moves += 1;
-        self.here.marks.clear();
+        self.here.facts.clear();
         self.acts.insert(self.here.moves, words.join(" "));
         Ok(())
     }
 
     /// Steps until a fact whose kind contains `kind`; `false` if the run ends first.
-    pub fn to_mark(&mut self, kind: &str) -> bool {
+    pub fn to_fact(&mut self, kind: &str) -> bool {
         while self.step() {
-            if self.here.has_mark(kind) {
+            if self.here.has_fact(kind) {
                 return true;
             }
         }
@@ -152,14 +152,14 @@ impl Timeline {
     }
 
     /// Goes back to the nearest earlier fact whose kind contains `kind`. If there is none, stays and returns `false`.
-    pub fn back_to_mark(&mut self, kind: &str) -> bool {
+    pub fn back_to_fact(&mut self, kind: &str) -> bool {
         let mut end = self.here.moves;
         for from in (0..self.checkpoints.len()).rev() {
             let mut moment = self.checkpoints[from].clone();
             let start = moment.moves;
             let mut found = None;
             while moment.moves + 1 < end && moment.redo(&self.acts) {
-                if moment.has_mark(kind) {
+                if moment.has_fact(kind) {
                     found = Some(moment.moves);
                 }
             }

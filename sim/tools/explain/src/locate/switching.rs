@@ -362,9 +362,9 @@ fn change(plain: &Trial, forced: &Trial) -> u64 {
     let expected = |count: u64| if plain.is_stalled { 1 } else { count };
     let lost = |one: &Trial, other: &Trial| {
         let lacking = |(kind, count): (_, &u64)| {
-            1000 * expected(*count).saturating_sub(*other.marks.get(kind).unwrap_or(&0)) / expected(*count)
+            1000 * expected(*count).saturating_sub(*other.facts.get(kind).unwrap_or(&0)) / expected(*count)
         };
-        one.marks.iter().map(lacking).sum::<u64>() / one.marks.len().max(1) as u64
+        one.facts.iter().map(lacking).sum::<u64>() / one.facts.len().max(1) as u64
     };
     if plain.signature.is_some() { lost(plain, forced) } else { 2 * (lost(plain, forced) + lost(forced, plain)) }
 }

@@ -5,7 +5,7 @@
 use crate::course::Course;
 use crate::tracer;
 use crate::tracer::{Condition, Edit, Line, Program, Statement, Traced};
-use contract::mark::Name;
+use contract::fact::Name;
 use contract::time::Duration;
 use scenario::draw::{Draws, below};
 use scenario::{Drawn, Exit, Registry, Scenario, places, program, run, run::Keep};
@@ -68,7 +68,7 @@ pub struct Trial {
     /// How much processor time it took.
     pub took: Duration,
     /// How often it stated each kind of fact.
-    pub marks: BTreeMap<Name, u64>,
+    pub facts: BTreeMap<Name, u64>,
 }
 
 /// By event, the lines that ran before each effect and after the last one.
@@ -318,8 +318,8 @@ fn trial(
     let verdict = scenario.finish(seed, engine.run()).verdict;
     let took = tracer::processor_time().saturating_sub(begun);
     let is_stalled = verdict.exit == Exit::NotConverged;
-    let mut marks = verdict.coverage.clone();
+    let mut facts = verdict.coverage.clone();
     // It tells when the faults came, not what the code did.
-    marks.remove(run::UNDER_FAULTS);
-    Some(Trial { signature: verdict.signature.clone(), is_stalled, events: verdict.events, took, marks })
+    facts.remove(run::UNDER_FAULTS);
+    Some(Trial { signature: verdict.signature.clone(), is_stalled, events: verdict.events, took, facts })
 }

@@ -1,7 +1,7 @@
 //! Finds where a run first diverges from a recorded one: event, time, process, field, and both values.
 
 use super::sample::{DEEDS_MAX, Deeds, Sample, Samples, deed_words};
-use super::{Recording, marks};
+use super::{Recording, facts};
 use contract::Time;
 use kernel::{Note, World};
 use scenario::Scenario;
@@ -79,7 +79,7 @@ impl Recording {
 
 /// Compares the facts of two runs whose samples and fingerprints are equal.
 fn between_samples(then: &Samples, now: &Samples, world: &World) -> Option<Divergence> {
-    let (recorded, happened) = marks::recorded(then).zip(marks::recorded(now)).find(|(then, now)| then != now)?;
+    let (recorded, happened) = facts::recorded(then).zip(facts::recorded(now)).find(|(then, now)| then != now)?;
     Some(Divergence {
         event: world.events(),
         equal_until: 0,
@@ -145,7 +145,7 @@ fn differ(
     // Disk calls come first, because they take time: a different one changes the times of all that follows.
     let deeds: [(_, _, _, IsKind); 3] = [
         ("disk calls", &one.disk, &two.disk, |note| matches!(note, Note::Disk(_))),
-        ("facts stated", &one.marks, &two.marks, |note| matches!(note, Note::Mark { .. })),
+        ("facts stated", &one.facts, &two.facts, |note| matches!(note, Note::Fact { .. })),
         ("messages sent", &one.sent, &two.sent, |note| matches!(note, Note::Sent { .. })),
     ];
     let differs = |before: &Deeds, after: &Deeds| (before.count, before.digest) != (after.count, after.digest);

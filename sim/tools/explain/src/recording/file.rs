@@ -84,13 +84,13 @@ impl Recording {
             return Err("its samples refer to events outside the run");
         }
         let known = |place: u32| (place as usize) < words.len();
-        let listed = |it: &Sample| [&it.sent, &it.disk, &it.marks].into_iter().all(|it| it.words.len() <= DEEDS_MAX);
+        let listed = |it: &Sample| [&it.sent, &it.disk, &it.facts].into_iter().all(|it| it.words.len() <= DEEDS_MAX);
         if !all.iter().all(listed) {
             return Err("a sample lists more than is ever recorded");
         }
         let names = |it: &Sample| [it.process, it.what, it.other, it.protocol].into_iter().all(known);
         let deeds =
-            |it: &Sample| [&it.sent, &it.disk, &it.marks].into_iter().flat_map(|it| &it.words).all(|it| known(*it));
+            |it: &Sample| [&it.sent, &it.disk, &it.facts].into_iter().flat_map(|it| &it.words).all(|it| known(*it));
         if !all.iter().all(|it| names(it) && deeds(it)) {
             return Err("a sample has a name that is not listed");
         }

@@ -5,8 +5,8 @@
 //! by event. The events themselves are not replayed: the run is repeated from scenario and seed, and compared.
 
 mod compare;
+mod facts;
 mod file;
-mod marks;
 mod sample;
 
 pub use compare::Divergence;

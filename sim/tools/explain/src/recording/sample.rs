@@ -57,7 +57,7 @@ pub struct Sample {
     /// Its disk calls.
     pub disk: Deeds,
     /// The facts that it emitted.
-    pub marks: Deeds,
+    pub facts: Deeds,
 }
 
 /// The actions of one kind that a handler took.
@@ -96,7 +96,7 @@ impl Samples {
         }
         samples.words = words.list;
         if every > 1 {
-            samples.words.extend(super::marks::digests(world));
+            samples.words.extend(super::facts::digests(world));
         }
         samples
     }
@@ -177,7 +177,7 @@ fn sample(scenario: &Scenario, world: &World, it: &Happening<'_>, words: &mut Wo
         _ => None,
     });
     let nobody = || it.node.map_or_else(|| "nobody".to_owned(), node_name);
-    let (sent, disk, marks) = deeds(world, it, words);
+    let (sent, disk, facts) = deeds(world, it, words);
     Sample {
         at: it.at.0,
         process: words.place(&it.process.map_or_else(nobody, process_name)),
@@ -191,24 +191,24 @@ fn sample(scenario: &Scenario, world: &World, it: &Happening<'_>, words: &mut Wo
         fingerprint: it.fingerprint as u32,
         sent,
         disk,
-        marks,
+        facts,
     }
 }
 
 fn deeds(world: &World, it: &Happening<'_>, words: &mut Words) -> (Deeds, Deeds, Deeds) {
     let mut sent = Deeds::default();
     let mut disk = Deeds::default();
-    let mut marks = Deeds::default();
+    let mut facts = Deeds::default();
     for note in it.notes {
         let deeds = match note {
             Note::Sent { .. } => &mut sent,
             Note::Disk(_) => &mut disk,
-            Note::Mark { .. } => &mut marks,
+            Note::Fact { .. } => &mut facts,
             _ => continue,
         };
         deeds.add(world, note, words);
     }
-    (sent, disk, marks)
+    (sent, disk, facts)
 }
 
 /// Describes an action of a handler, with its times; empty for notes of other kinds.
@@ -217,7 +217,7 @@ pub fn deed_words(world: &World, note: &Note) -> String {
     match note {
         Note::Sent { at, .. } => format!("{words} at {at}"),
         Note::Disk(call) => format!("{words} at {} until {}", call.at, call.until),
-        Note::Mark { at, mark, .. } => format!("{mark} at {at}"),
+        Note::Fact { at, fact, .. } => format!("{fact} at {at}"),
         _ => words,
     }
 }
@@ -230,7 +230,7 @@ fn recurring_words(world: &World, note: &Note) -> String {
             format!("{protocol} to {to}")
         }
         Note::Disk(call) => call.to_string(),
-        Note::Mark { mark, .. } => mark.kind.to_string(),
+        Note::Fact { fact, .. } => fact.kind.to_string(),
         _ => String::new(),
     }
 }

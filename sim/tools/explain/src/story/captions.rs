@@ -61,7 +61,7 @@ fn caption(case: &Case<'_>, index: usize) -> Caption {
     let effect = |(nth, it): (usize, WatchedEffect<'_>)| match it.effect.deed {
         Deed::Send { .. } => Some((nth, text_of(it.said?)?)),
         Deed::Disk(_) => Some((nth, words::action(case, index, it, 1).text.replacen(words::CUT_OFF, "", 1))),
-        Deed::Mark { .. } => None,
+        Deed::Fact { .. } => None,
     };
     Caption {
         what: what.map(|what| printable(&what)),

@@ -33,9 +33,9 @@ pub(super) struct WatchedEffect<'a> {
 impl WatchedEffect<'_> {
     /// Whether the effect is one of the host's own facts, or only tests whether a file exists.
     pub fn is_routine(self) -> bool {
-        if let Deed::Mark { kind, .. } = &self.effect.deed {
+        if let Deed::Fact { kind, .. } = &self.effect.deed {
             return matches!(&**kind, "system.boot" | "system.exit" | "system.preempted")
-                || [scenario::host_files::MARK, contract::program::WORKING].contains(&&**kind);
+                || [scenario::host_files::KIND, contract::program::WORKING].contains(&&**kind);
         }
         let call = self.call.filter(|call| call.operation.new_name().is_none());
         call.is_some_and(|call| matches!(call.outcome, Err(DiskError::NotFound | DiskError::Exists)))
@@ -71,7 +71,7 @@ impl<'a> Case<'a> {
     /// Whether the episode that begins with `first` ends an attempt at `finally`.
     pub fn is_final_check(&self, first: usize) -> bool {
         let mut effects = self.episodes.events(first).iter().flat_map(|event| &self.run.events[*event].effects);
-        effects.any(|effect| matches!(&effect.deed, Deed::Mark { kind, .. } if kind == scenario::CHECKED))
+        effects.any(|effect| matches!(&effect.deed, Deed::Fact { kind, .. } if kind == scenario::CHECKED))
     }
 
     /// Whether the verdict points at an event of the episode that begins with `first`.
@@ -86,9 +86,9 @@ impl<'a> Case<'a> {
     }
 
     /// Whether a fact of this event is likely to be one behind the verdict: it shares a value with it.
-    pub fn is_cited(&self, event: usize, mark: &str) -> bool {
+    pub fn is_cited(&self, event: usize, fact: &str) -> bool {
         let is_evidence = self.run.has_evidence() && self.slice.evidence.contains(&event);
-        is_evidence && !tokens(mark).is_disjoint(&tokens(&self.run.verdict.facts.join(" ")))
+        is_evidence && !tokens(fact).is_disjoint(&tokens(&self.run.verdict.facts.join(" ")))
     }
 }
 

@@ -34,8 +34,8 @@ pub(super) fn follow(
 ) -> Vec<(usize, Source)> {
     let Some((field, value)) = subject.first() else { return Vec::new() };
     let value = last_token(value);
-    let facts = all.iter().flat_map(|watched| &watched.marks).filter(|mark| is_judged(&mark.kind));
-    let siblings = facts.filter_map(|mark| mark.get(field)).flat_map(leaves).chain([value.to_owned()]);
+    let facts = all.iter().flat_map(|watched| &watched.facts).filter(|fact| is_judged(&fact.kind));
+    let siblings = facts.filter_map(|fact| fact.get(field)).flat_map(leaves).chain([value.to_owned()]);
     let texts = BTreeSet::from_iter(
         siblings.flat_map(|text| [legible::short(last_token(&text)), last_token(&text).to_owned()]),
     );

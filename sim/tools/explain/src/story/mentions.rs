@@ -8,7 +8,7 @@ use super::subject::leaves;
 use super::watched::{PacketText, Watched};
 use crate::changes::shortened;
 use crate::model::{Deed, Run};
-use contract::Mark;
+use contract::Fact;
 use contract::report::{ProcessEvent, TcpSegment};
 use scenario::legible;
 use std::collections::{BTreeMap, BTreeSet};
@@ -76,8 +76,8 @@ impl Mentions {
             } else {
                 reader.actor(run, watched);
             }
-            for mark in &watched.marks {
-                reader.fact(mark);
+            for fact in &watched.facts {
+                reader.fact(fact);
             }
         }
         mentions
@@ -175,9 +175,9 @@ impl Reader<'_> {
         self.item(source, &root, &said.text);
     }
 
-    fn fact(&mut self, mark: &Mark) {
+    fn fact(&mut self, mark: &Fact) {
         self.begin(Source::Own);
-        for (field, value) in &mark.facts {
+        for (field, value) in &mark.fields {
             for leaf in leaves(value) {
                 self.read(&mark.kind, field, last_token(&leaf), Some(&mark.kind));
             }

@@ -93,7 +93,7 @@ impl<'r> Actions<'r> {
             // A fact follows each preemption, and has its origin.
             ProcessEvent::Preempted(_) => Action {
                 is_trouble: true,
-                origin: next.map(|mark| mark.origin.clone()).unwrap_or_default(),
+                origin: next.map(|fact| fact.origin.clone()).unwrap_or_default(),
                 ..essential
             },
             _ => essential,
@@ -172,11 +172,11 @@ fn is_repetition(case: &Case<'_>, first: WatchedEffect<'_>, next: WatchedEffect<
 fn weight(case: &Case<'_>, index: usize, it: WatchedEffect<'_>, suspects: &BTreeSet<&Target>) -> Option<Weight> {
     let Some(call) = it.call else {
         return it.is_notable().then(|| match &it.effect.deed {
-            Deed::Mark { kind, .. } if is_bookkeeping(case, kind) => Weight::Detail,
-            Deed::Mark { kind, .. } if kind == scenario::CHECKED => Weight::Essential,
+            Deed::Fact { kind, .. } if is_bookkeeping(case, kind) => Weight::Detail,
+            Deed::Fact { kind, .. } if kind == scenario::CHECKED => Weight::Essential,
             Deed::Send { .. } if it.said.is_some_and(|said| said.is_repeated) => Weight::Suspect,
             Deed::Send { .. } if it.said.is_some() => Weight::Essential,
-            Deed::Mark { text, .. } if case.is_cited(index, text) => Weight::Essential,
+            Deed::Fact { text, .. } if case.is_cited(index, text) => Weight::Essential,
             Deed::Send { fate: Some(fate), .. } if case.watched[*fate].is_handshake() => Weight::Detail,
             _ => Weight::Ordinary,
         });

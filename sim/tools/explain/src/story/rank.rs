@@ -156,7 +156,7 @@ impl Case<'_> {
             interest = interest.max(match it.effect.deed {
                 Deed::Send { fate: Some(fate), .. } if self.watched[fate].is_handshake() => 0.0,
                 Deed::Send { .. } => 0.4,
-                Deed::Disk(_) | Deed::Mark { .. } => 0.9,
+                Deed::Disk(_) | Deed::Fact { .. } => 0.9,
             });
         }
         interest
@@ -180,7 +180,7 @@ impl Case<'_> {
         let Case { run, slice, .. } = self;
         let components = |index: usize| {
             let kinds = run.events[index].effects.iter().filter_map(|effect| match &effect.deed {
-                Deed::Mark { kind, .. } => kind.split('.').next(),
+                Deed::Fact { kind, .. } => kind.split('.').next(),
                 _ => None,
             });
             kinds.filter(|component| !matches!(*component, "system" | "history" | "workload"))
@@ -212,7 +212,7 @@ impl Case<'_> {
             parts.insert(match &effect.deed {
                 Deed::Send { kind, .. } => kind.to_string(),
                 Deed::Disk(call) => format!("{} {}", call.operation.name(), call.outcome.is_ok()),
-                Deed::Mark { kind, .. } => kind.clone(),
+                Deed::Fact { kind, .. } => kind.clone(),
             });
         }
         let role = self.role(index);
@@ -291,7 +291,7 @@ impl Case<'_> {
             .extend(self.watched[index].timer_name().into_iter().flat_map(|timer| tokens(&legible::short(timer))));
         for effect in &event.effects {
             match &effect.deed {
-                Deed::Mark { text, .. } => values.used.extend(tokens(text)),
+                Deed::Fact { text, .. } => values.used.extend(tokens(text)),
                 Deed::Send { fate: Some(fate), .. } => values.used.extend(tokens(&self.run.events[*fate].text)),
                 _ => {}
             }

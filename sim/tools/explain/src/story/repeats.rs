@@ -60,8 +60,8 @@ pub(super) fn repeats(world: &mut World, run: &Run) -> Vec<String> {
 fn traits(note: &Note, is_exit: bool) -> Vec<(String, String)> {
     let by_text = |text: String| (without_numbers(&text), text);
     match note {
-        Note::Mark { mark, .. } if !mark.kind.starts_with("system.") => {
-            vec![(mark.kind.to_string(), format!("states {}", legible::short(&mark.to_string())))]
+        Note::Fact { fact, .. } if !fact.kind.starts_with("system.") => {
+            vec![(fact.kind.to_string(), format!("states {}", legible::short(&fact.to_string())))]
         }
         Note::Disk(call) if !matches!(call.outcome, Ok(()) | Err(DiskError::NotFound | DiskError::Exists)) => {
             vec![by_text(call.to_string())]
@@ -80,6 +80,6 @@ fn traits(note: &Note, is_exit: bool) -> Vec<(String, String)> {
 
 /// The first event with this kind of fact. Errors and exits count as the latest.
 fn first_stated(run: &Run, wanted: &str) -> usize {
-    let states = |deed: &Deed| matches!(deed, Deed::Mark { kind, .. } if kind == wanted);
+    let states = |deed: &Deed| matches!(deed, Deed::Fact { kind, .. } if kind == wanted);
     run.events.iter().position(|event| event.effects.iter().any(|effect| states(&effect.deed))).unwrap_or(usize::MAX)
 }

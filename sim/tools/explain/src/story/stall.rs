@@ -87,10 +87,10 @@ fn starts_nothing(case: &Case<'_>, index: usize) -> bool {
 /// Whether an event has the subject. A sentence may name several values, of which only the first is followed.
 fn has_subject(case: &Case<'_>, index: usize) -> bool {
     let (event, watched) = (&case.run.events[index], &case.watched[index]);
-    let marks = event.effects.iter().filter_map(|effect| match &effect.deed {
-        Deed::Mark { text, .. } => Some(&**text),
+    let facts = event.effects.iter().filter_map(|effect| match &effect.deed {
+        Deed::Fact { text, .. } => Some(&**text),
         _ => None,
     });
-    let mut texts = marks.chain([&*event.text]).chain(watched.timer_name());
+    let mut texts = facts.chain([&*event.text]).chain(watched.timer_name());
     watched.about == About::Subject || case.subject.is_guessed() && texts.any(|text| case.subject.is_in(text))
 }

@@ -55,7 +55,7 @@ impl Step {
         if case.is_final_check(event) {
             "runs `finally`".clone_into(&mut what);
             // The fact has its output.
-            for action in actions.iter_mut().filter(|action| action.topic != Topic::Mark) {
+            for action in actions.iter_mut().filter(|action| action.topic != Topic::Fact) {
                 action.weight = Weight::Detail;
             }
         }
@@ -110,6 +110,6 @@ fn handler_line(event: &Event, handler: usize, symbols: &mut Symbols) -> Option<
 /// The line of the first action that went wrong, or else of the first suspect one. A fact only says where a harness reports.
 fn telling_line(actions: &[Action], places: &[Option<Place>]) -> Option<Place> {
     let known = actions.iter().zip(places).filter(|(_, place)| place.is_some());
-    let best = known.rev().max_by_key(|(action, _)| (action.topic != Topic::Mark, action.is_trouble, action.weight));
+    let best = known.rev().max_by_key(|(action, _)| (action.topic != Topic::Fact, action.is_trouble, action.weight));
     best.and_then(|(_, place)| place.clone())
 }

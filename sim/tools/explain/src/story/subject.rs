@@ -3,7 +3,7 @@
 //! An oracle names them as a value. A user's oracle need not: then they are the words of its sentence that have a digit.
 
 use crate::model::{Deed, Run};
-use contract::Mark;
+use contract::Fact;
 use scenario::engine::Engine;
 use scenario::legible;
 
@@ -81,14 +81,14 @@ impl Subject {
         let until = run.verdict.evidence.last().copied().unwrap_or(u64::MAX);
         let is_assertion = run.verdict.oracle.as_deref() == Some(oracles::assertions().name);
         let last_sender = |is_wanted: &dyn Fn(&str) -> bool| {
-            let sends = |deed: &Deed| matches!(deed, Deed::Mark { kind, text } if kind == SENT && is_wanted(text));
+            let sends = |deed: &Deed| matches!(deed, Deed::Fact { kind, text } if kind == SENT && is_wanted(text));
             run.events.iter().rposition(|it| it.number <= until && it.effects.iter().any(|effect| sends(&effect.deed)))
         };
         is_assertion.then(|| last_sender(&|text| self.is_in(text)).or_else(|| last_sender(&|_| true)))?
     }
 
     /// Takes the id of an assertion's operation from the facts of the event that began it.
-    pub fn see(&mut self, event: usize, facts: &[Mark]) {
+    pub fn see(&mut self, event: usize, facts: &[Fact]) {
         if self.operation != Some(event) {
             return;
         }

@@ -123,7 +123,7 @@ fn from_repetition(
 /// Decodes the packets, and finds the subject's other names and its events.
 fn follow(all: &mut [Watched], run: &Run, subject: &mut Subject, panel: &Panel) {
     let oracle = panel.names().iter().position(|name| Some(*name) == run.verdict.oracle.as_deref());
-    let kinds = BTreeSet::from_iter(all.iter().flat_map(|watched| &watched.marks).map(|mark| mark.kind.clone()));
+    let kinds = BTreeSet::from_iter(all.iter().flat_map(|watched| &watched.facts).map(|fact| fact.kind.clone()));
     let judged = Vec::from_iter(kinds.iter().filter(|kind| oracle.is_none_or(|it| panel.readers(kind).contains(&it))));
     conversations::annotate(all, run, subject);
     let packets = ids::follow(all, run, subject, &|kind| judged.iter().any(|judged| *judged == kind));

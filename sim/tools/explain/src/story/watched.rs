@@ -8,7 +8,7 @@ use crate::model::{Event, Run, TEXT_MAX};
 use contract::machine::Notice;
 use contract::plan::Plan;
 use contract::report::{PacketKind, ProcessEvent, Style, TAG, TcpSegment, TimerView};
-use contract::{Mark, Payload};
+use contract::{Fact, Payload};
 use kernel::{Discarded, DiskCall, FaultKind, Note, What};
 use scenario::legible;
 use std::collections::{BTreeMap, BTreeSet};
@@ -47,7 +47,7 @@ pub(super) struct Watched {
     pub subject_writes: BTreeMap<usize, usize>,
     /// The writes that hold entries of a log.
     pub stored: BTreeMap<usize, Stored>,
-    pub marks: Vec<Mark>,
+    pub facts: Vec<Fact>,
     pub about: About,
     /// The slots in which it has the subject.
     pub subject_slots: BTreeSet<usize>,
@@ -170,8 +170,8 @@ pub(super) fn add_notes(all: &mut [Watched], run: &Run, plan: &Plan, subject: &m
                 }
             }
             Note::Notice(notice) => watched.notice = Some(notice),
-            Note::Mark { mark, .. } => {
-                watched.marks.push(mark);
+            Note::Fact { fact, .. } => {
+                watched.facts.push(fact);
                 effects += 1;
             }
             Note::Sent { .. } | Note::Disk(_) => effects += 1,
@@ -186,7 +186,7 @@ pub(super) fn add_notes(all: &mut [Watched], run: &Run, plan: &Plan, subject: &m
             Note::Struck(_) => {}
         }
     }
-    subject.see(index, &all[index].marks);
+    subject.see(index, &all[index].facts);
 }
 
 /// A long message is cut and not rewritten. Transcripts are compared with those of other commits, which do the same.

@@ -39,7 +39,7 @@ pub(super) struct Action {
 pub(super) enum Topic {
     Step,
     Reply,
-    Mark,
+    Fact,
     Other,
 }
 
@@ -214,10 +214,10 @@ pub(super) fn action(case: &Case<'_>, event: usize, it: WatchedEffect<'_>, packe
             format!("{lost}sends {count}to {}: {}", name(run, *to), message.as_deref().unwrap_or(run.kinds[*kind]))
         }
         Deed::Disk(call) => call_words(case, event, call, it.stored).to_string(),
-        Deed::Mark { text, .. } => format!("states {text}"),
+        Deed::Fact { text, .. } => format!("states {text}"),
     };
     let text = with_subject(case, text, it.writes_subject && case.watched[event].is_program);
     let text = if effect.taken_back { format!("{CUT_OFF}{text}") } else { text };
-    let topic = if matches!(effect.deed, Deed::Mark { .. }) { Topic::Mark } else { Topic::Other };
+    let topic = if matches!(effect.deed, Deed::Fact { .. }) { Topic::Fact } else { Topic::Other };
     Action { is_trouble: is_trouble || effect.taken_back, origin: effect.origin.clone(), topic, ..Action::plain(text) }
 }

@@ -30,11 +30,11 @@ pub struct CompareArgs {
 
 /// Runs all three and reports them side by side.
 pub fn compare(session: &mut Session<'_, '_>, args: CompareArgs) -> Outcome {
-    let marks_file = args.out.as_ref().map(|page| page.with_extension("jsonl"));
+    let facts_file = args.out.as_ref().map(|page| page.with_extension("jsonl"));
     // A device such as /dev/stdout has no room for a file beside it.
-    let marks_file =
-        marks_file.filter(|_| args.out.as_ref().is_some_and(|page| page.parent() != Some("/dev".as_ref())));
-    if let Some(file) = &marks_file {
+    let facts_file =
+        facts_file.filter(|_| args.out.as_ref().is_some_and(|page| page.parent() != Some("/dev".as_ref())));
+    if let Some(file) = &facts_file {
         session.reserve(file)?;
     }
     let mut ready = real_run::prepare(session, args.what)?;
@@ -42,7 +42,7 @@ pub fn compare(session: &mut Session<'_, '_>, args: CompareArgs) -> Outcome {
     let (verdict, report) = ready.run(session)?;
     worlds::keep_attempted(&mut ready.drawn, &report.faults);
     let reliefs = worlds::fault_ends(&ready.drawn);
-    let real = Column { name: "real", verdict, measured: Measured::of(&report.marks, &reliefs), took: report.elapsed };
+    let real = Column { name: "real", verdict, measured: Measured::of(&report.facts, &reliefs), took: report.elapsed };
     let limit = args.limit.start();
     let simulated = simulated_column("simulated", &ready.scenario, &ready.drawn, session.registry, &reliefs, &limit);
     let calibration = worlds::apply_times(&mut ready.drawn.settings, &times);
@@ -64,8 +64,8 @@ pub fn compare(session: &mut Session<'_, '_>, args: CompareArgs) -> Outcome {
     }
     if let Some(page) = &args.out {
         write_file(page, tables(PAGE, &data).as_bytes())?;
-        if let Some(file) = marks_file.filter(|_| columns[2].verdict.failed()) {
-            let lines: String = report.marks.iter().map(|seen| format!("{}\n", json!(seen))).collect();
+        if let Some(file) = facts_file.filter(|_| columns[2].verdict.failed()) {
+            let lines: String = report.facts.iter().map(|seen| format!("{}\n", json!(seen))).collect();
             write_file(&file, lines.as_bytes())?;
         }
     }

@@ -36,17 +36,17 @@ pub fn history(session: &mut Session<'_, '_>, args: &HistoryArgs) -> Outcome {
     let drawn = scenario.draw(seed, Keep::LITTLE.trace, Keep::LITTLE.narrate);
     let drawn = drawn.map_err(Error::usage)?;
     let mut ended = scenario.checked_engine(session.registry, &drawn).recording().run();
-    let mut marks = std::mem::take(&mut ended.history);
+    let mut facts = std::mem::take(&mut ended.history);
     if let Some(at) = ended.healed_at {
-        marks.insert(marks.partition_point(|seen| seen.at <= at), healing(at));
+        facts.insert(facts.partition_point(|seen| seen.at <= at), healing(at));
     }
     let Finished { verdict, .. } = scenario.finish(seed, ended);
     let mut text = Vec::new();
     let made = match args.format {
-        Format::Jsonl => marks.iter().try_for_each(|mark| write_log(&mut text, mark)).map_err(EdnError::Io),
-        Format::Edn => write_edn(&mut text, &marks),
+        Format::Jsonl => facts.iter().try_for_each(|fact| write_log(&mut text, fact)).map_err(EdnError::Io),
+        Format::Edn => write_edn(&mut text, &facts),
     };
-    if let Err(EdnError::Marks(violation)) = made {
+    if let Err(EdnError::Facts(violation)) = made {
         session
             .console
             .note(format!("error: the clients' history is malformed: {violation}; see it with --format jsonl"));
@@ -57,6 +57,6 @@ pub fn history(session: &mut Session<'_, '_>, args: &HistoryArgs) -> Outcome {
         None => session.console.say_all(String::from_utf8_lossy(&text).lines()),
     }
     let signature = verdict.signature.as_ref().map_or(String::new(), |signature| format!(": {signature}"));
-    session.console.note(format!("seed {seed} {}{signature}; {}", verdict.exit.label(), counted(marks.len(), "fact")));
+    session.console.note(format!("seed {seed} {}{signature}; {}", verdict.exit.label(), counted(facts.len(), "fact")));
     Ok(Exit::Passed)
 }

@@ -4,7 +4,7 @@
 
 use crate::upgrades::Heard;
 use component::{Ctx, Service};
-use contract::{Halt, Mark, mark};
+use contract::{Fact, Halt, mark};
 use runner::Registry;
 use runner::test::Test;
 use std::process::Command;
@@ -24,11 +24,11 @@ impl Service for Actor {
     fn boot(_: &Arc<()>, ctx: &mut Ctx<'_, Self>) -> Result<Self, Halt> {
         match &*std::env::var(MANNER).unwrap() {
             "panics" => panic!("a bug"),
-            "promises" => ctx.mark(Mark::new("delivery.acked")),
+            "promises" => ctx.mark(Fact::new("delivery.acked")),
             "invents" => ctx.mark(mark!("delivery.received", consumer = "user", message = 1u64)),
             _ => {}
         }
-        ctx.mark(Mark::new("workload.done"));
+        ctx.mark(Fact::new("workload.done"));
         Ok(Actor)
     }
 

@@ -18,7 +18,7 @@ impl RealWorld for PanickingHost {
             skipped: Vec::new(),
             panics: vec![("teller-0/main".to_owned(), "out of numbers".to_owned())],
             converged: false,
-            marks: Vec::new(),
+            facts: Vec::new(),
         })
     }
 

@@ -182,7 +182,7 @@ fn scope_peers_and_after_reach_the_kernel_and_the_plan_that_a_run_prints() {
     let drawn = parsed.draw(1, 16, false).unwrap();
     let [cut, loss] = &drawn.settings.faults[..] else { panic!("two faults") };
     assert_eq!(
-        (cut.name(), cut.scope, cut.awaited_mark()),
+        (cut.name(), cut.scope, cut.awaited_fact()),
         (FaultKind::Partition.name(), Scope::Zone, Some("fixture.kept"))
     );
     assert_eq!((&*cut.targets, &*cut.fault().unwrap().peers), (&[NodeId(0)][..], &[NodeId(1), NodeId(4)][..]));

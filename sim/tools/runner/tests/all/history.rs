@@ -11,11 +11,11 @@ fn json_lines_are_the_facts_of_the_run_and_judge_like_it() {
     let file = folder.write("quorum.toml", QUORUM);
     let printed = command(&quorum_registry(), &["history", &file, "--seed", "3"]);
     assert_eq!(printed.exit, Exit::Passed, "{}", printed.err);
-    let marks = read_log(printed.out.as_bytes()).expect("a log of facts");
-    assert!(printed.err.contains(&format!("seed 3 passed; {} facts", marks.len())), "{}", printed.err);
+    let facts = read_log(printed.out.as_bytes()).expect("a log of facts");
+    assert!(printed.err.contains(&format!("seed 3 passed; {} facts", facts.len())), "{}", printed.err);
     let run = command(&quorum_registry(), &["run", &file, "--seed", "3"]);
     for kind in ["history.complete", "fixture.kept", "system.boot"] {
-        let count = marks.iter().filter(|seen| seen.mark.kind == kind).count();
+        let count = facts.iter().filter(|seen| seen.mark.kind == kind).count();
         assert!(count > 0 && run.out.contains(&format!("{kind} {count}")), "{count} times {kind}: {}", run.out);
     }
     let out = folder.path("marks.jsonl");

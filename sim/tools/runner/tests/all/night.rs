@@ -120,8 +120,8 @@ fn the_page_calls_a_check_passed_only_where_the_sweep_was_conclusive() {
 #[test]
 fn a_fact_that_is_demanded_must_be_reached() {
     let folder = Folder::new("reached");
-    let sweep = |marks: &str| {
-        let file = folder.write("passing.toml", &format!("{PASSING}reached = {marks}"));
+    let sweep = |facts: &str| {
+        let file = folder.write("passing.toml", &format!("{PASSING}reached = {facts}"));
         command(&registry(), &["sweep", &file, "--seeds", "0..30"])
     };
     assert_eq!(sweep("\"system.exit\"").exit, Exit::Passed);

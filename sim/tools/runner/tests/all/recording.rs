@@ -212,10 +212,10 @@ fn samples() -> impl Strategy<Value = Samples> {
     };
     let names = (0..3_u32, 0..3_u32, 0..3_u32, 0..3_u32, any::<u32>());
     let numbers = (any::<u64>(), any::<u64>(), any::<u32>(), any::<u32>());
-    let sample = (names, numbers, deeds(), deeds(), deeds()).prop_map(|(names, numbers, sent, disk, marks)| {
+    let sample = (names, numbers, deeds(), deeds(), deeds()).prop_map(|(names, numbers, sent, disk, facts)| {
         let (process, what, other, protocol, tag) = names;
         let (at, cause, digest, fingerprint) = numbers;
-        Sample { at, process, what, other, protocol, tag, cause, digest, fingerprint, sent, disk, marks }
+        Sample { at, process, what, other, protocol, tag, cause, digest, fingerprint, sent, disk, facts }
     });
     let words = || prop::collection::vec("\\PC{0,9}", 3..5);
     (1..9_u64, 1..1_000_u64, words(), prop::collection::vec(sample, 0..40)).prop_map(|(every, first, words, all)| {

@@ -12,8 +12,8 @@ fn a_regression_that_misses_its_facts_is_vacuous_also_in_a_sweep_for_a_change() 
     let (other, source) = (folder.write("other.toml", PASSING), folder.write("lib.rs", ""));
     folder.write("reach.txt", "other.toml fixture.kept 9/9\n");
     for signature in ["", "signature = 'promise/K1: gone'"] {
-        for (mark, expected) in [("fixture.kept", Exit::Passed), ("fixture.all", Exit::Vacuous)] {
-            let text = format!("seed = 4\nseeds = '4..12'\n{PASSING}reached = ['{mark}']\n{signature}");
+        for (fact, expected) in [("fixture.kept", Exit::Passed), ("fixture.all", Exit::Vacuous)] {
+            let text = format!("seed = 4\nseeds = '4..12'\n{PASSING}reached = ['{fact}']\n{signature}");
             let file = folder.write("old.toml", &text);
             let for_change = [&*other, "--time=60s", "--events=5000", "--changed", &source];
             for more in [&[][..], &for_change] {
@@ -80,7 +80,7 @@ fn a_shrunk_file_demands_facts_that_the_fixed_build_reaches_and_never_the_faulty
         let options = Options { time: None, jobs: 1, effort: 0 };
         let shrunk =
             shrink::shrink(&scenario, &registry, (0..300).find(fails).unwrap(), &options, &mut |_| {}).unwrap();
-        let demands = |mark: &str| shrunk.scenario.expect.reached.iter().any(|it| it == mark);
+        let demands = |fact: &str| shrunk.scenario.expect.reached.iter().any(|it| it == fact);
         assert!(demands(demanded) && !demands(spared), "{}", shrunk.text);
 
         let fixed: Vec<&str> = shrunk

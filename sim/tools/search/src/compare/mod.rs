@@ -2,9 +2,9 @@
 
 pub mod worlds;
 
+use contract::fact::Meaning;
 use contract::history::{COMPLETE, INVOKE};
-use contract::mark::Meaning;
-use contract::{Mark, Observed, Time};
+use contract::{Fact, Observed, Time};
 use explain::difference::rounded;
 use serde::Serialize;
 use std::collections::BTreeMap;
@@ -50,11 +50,11 @@ struct Operation<'a> {
     ended: Time,
 }
 
-fn is_retry(mark: &Mark) -> bool {
-    if let Some(meaning) = mark.meaning() {
+fn is_retry(fact: &Fact) -> bool {
+    if let Some(meaning) = fact.meaning() {
         return meaning == Meaning::Retry;
     }
-    let mut words = mark.kind.split(|c: char| !c.is_alphanumeric());
+    let mut words = fact.kind.split(|c: char| !c.is_alphanumeric());
     words.any(|word| word == "again" || RETRY_STEMS.iter().any(|stem| word.starts_with(stem)))
 }
 
@@ -65,24 +65,24 @@ fn percentile(sorted: &[u64], percent: usize) -> u64 {
 
 impl Measured {
     /// Measures facts, which are in order of time. `fault_ends` has the kind of each fault, and when it ended.
-    pub fn of(marks: &[Observed], fault_ends: &[(&str, Time)]) -> Measured {
+    pub fn of(facts: &[Observed], fault_ends: &[(&str, Time)]) -> Measured {
         let mut invocations = BTreeMap::new();
         let mut operations = Vec::new();
         let mut retries = BTreeMap::new();
         let mut unsuccessful = 0;
-        for seen in marks {
-            let mark = &seen.mark;
-            let key = (seen.process, mark.number("id"));
-            if mark.kind == INVOKE {
+        for seen in facts {
+            let fact = &seen.mark;
+            let key = (seen.process, fact.number("id"));
+            if fact.kind == INVOKE {
                 invocations.insert(key, seen);
-            } else if mark.kind == COMPLETE {
+            } else if fact.kind == COMPLETE {
                 if let Some(invocation) = invocations.remove(&key) {
                     let action = invocation.mark.text("action").unwrap_or_default();
                     operations.push(Operation { action, began: invocation.at, ended: seen.at });
                 }
-                unsuccessful += u64::from(mark.text("outcome") != Some("ok"));
-            } else if is_retry(mark) {
-                *retries.entry(mark.kind.to_string()).or_default() += 1;
+                unsuccessful += u64::from(fact.text("outcome") != Some("ok"));
+            } else if is_retry(fact) {
+                *retries.entry(fact.kind.to_string()).or_default() += 1;
             }
         }
         let latencies = grouped(operations.iter().map(|it| (it.action, it.ended.0 - it.began.0)));
@@ -147,14 +147,14 @@ mod tests {
 
     /// An operation begins every 1,000 ns.
     fn run(operations: u64, takes: u64) -> Measured {
-        let seen = |at, mark| Observed { at: Time(at), process: ProcessId(0), incarnation: 1, event: 0, mark };
+        let seen = |at, fact| Observed { at: Time(at), process: ProcessId(0), incarnation: 1, event: 0, mark: fact };
         let operation = |id: u64| {
             let end = seen(id * 1_000 + takes, mark!("history.complete", id = id, outcome = "ok"));
             [seen(id * 1_000, mark!("history.invoke", id = id, action = "put")), end]
         };
-        let mut marks: Vec<_> = (0..operations).flat_map(operation).collect();
-        marks.push(seen(u64::MAX, mark!("store.asked_again")));
-        Measured::of(&marks, &[("pause", Time(2_030)), ("loss", Time(2_990))])
+        let mut facts: Vec<_> = (0..operations).flat_map(operation).collect();
+        facts.push(seen(u64::MAX, mark!("store.asked_again")));
+        Measured::of(&facts, &[("pause", Time(2_030)), ("loss", Time(2_990))])
     }
 
     #[test]

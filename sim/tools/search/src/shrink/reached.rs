@@ -5,7 +5,7 @@
 
 use crate::run_limit::RunLimit;
 use contract::Observed;
-use contract::mark::Name;
+use contract::fact::Name;
 use contract::time::Duration;
 use scenario::engine::{End, Engine};
 use scenario::run::Keep;

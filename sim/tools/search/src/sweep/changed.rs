@@ -102,8 +102,8 @@ pub fn apportion(
             None => weight * (1.0 + finds as f64).sqrt(),
         };
         // A fault that waits for a rare fact would hardly ever occur.
-        let common = reach.marks.iter().filter(|(_, share)| share.seen >= share.of / 2).map(|(mark, _)| mark);
-        let aims = common.filter(|mark| changes.iter().any(|change| change.in_file.contains(*mark))).cloned().collect();
+        let common = reach.facts.iter().filter(|(_, share)| share.seen >= share.of / 2).map(|(fact, _)| fact);
+        let aims = common.filter(|fact| changes.iter().any(|change| change.in_file.contains(*fact))).cloned().collect();
         portions.push(Portion { scenario: scenario.path.clone(), time, aims, millis: reach.millis.max(1) });
     }
     let sum = portions.iter().map(|portion| portion.time).sum::<f64>().max(f64::MIN_POSITIVE);
@@ -159,7 +159,7 @@ impl Learned {
         let records = Records::read(paths())?;
         let mut is_known = records.known();
         for (is_known, reach) in is_known.iter_mut().zip(&reaches) {
-            *is_known |= !reach.marks.is_empty();
+            *is_known |= !reach.facts.is_empty();
         }
         Ok(Learned { reaches, records, is_known })
     }
@@ -217,12 +217,12 @@ impl Change<'_> {
         }
         let of_crate = |reach: &Reach| {
             let own: f64 =
-                shares(reach).filter(|(mark, _)| self.in_crate.contains(*mark)).map(|(_, share)| share).sum();
+                shares(reach).filter(|(fact, _)| self.in_crate.contains(*fact)).map(|(_, share)| share).sum();
             (own / shares(reach).map(|(_, share)| share).sum::<f64>().max(f64::MIN_POSITIVE)).powi(2)
         };
         let mut of_file = vec![0.0; reaches.len()];
-        for mark in &self.in_file {
-            let share = |reach| shares(reach).find(|(other, _)| *other == mark).map_or(0.0, |(_, share)| share);
+        for fact in &self.in_file {
+            let share = |reach| shares(reach).find(|(other, _)| *other == fact).map_or(0.0, |(_, share)| share);
             let each: Vec<f64> = reaches.iter().map(share).collect();
             // The rarer a fact is even in its best scenario, the more runs it needs.
             let rarity = 1.0 / each.iter().copied().fold(0.01, f64::max);
@@ -237,9 +237,9 @@ impl Change<'_> {
 
 /// The part of a scenario's runs that reaches each fact, without the facts that every scenario has.
 fn shares(reach: &Reach) -> impl Iterator<Item = (&String, f64)> {
-    let is_general = |mark: &str| ["system.", "history.", "workload."].iter().any(|it| mark.starts_with(it));
-    let marks = reach.marks.iter().filter(move |(mark, _)| !is_general(mark));
-    marks.map(|(mark, share)| (mark, share.seen as f64 / share.of.max(1) as f64))
+    let is_general = |fact: &str| ["system.", "history.", "workload."].iter().any(|it| fact.starts_with(it));
+    let facts = reach.facts.iter().filter(move |(fact, _)| !is_general(fact));
+    facts.map(|(fact, share)| (fact, share.seen as f64 / share.of.max(1) as f64))
 }
 
 /// Each number as a part of their sum.

@@ -1,7 +1,7 @@
 //! Checks the facts that some run of a scenario must reach: those of `expect.reached`, and of its faults' `after`.
 
 use super::Options;
-use contract::mark::Name;
+use contract::fact::Name;
 use scenario::Scenario;
 use scenario::units::counted;
 use std::collections::{BTreeMap, BTreeSet};
@@ -16,9 +16,9 @@ pub(super) fn of(scenario: &Scenario, options: &Options) -> Vec<String> {
 pub(super) fn missed(demanded: &[String], reached: &BTreeMap<Name, u64>, runs: u64) -> Vec<String> {
     let runs = counted(runs, "run");
     let mut lines = Vec::new();
-    for mark in demanded.iter().filter(|mark| !reached.contains_key(mark.as_str())) {
-        let hint = suggestion(mark, reached);
-        lines.push(format!("fact {mark} of `expect.reached` was not reached in {runs}{hint}"));
+    for fact in demanded.iter().filter(|fact| !reached.contains_key(fact.as_str())) {
+        let hint = suggestion(fact, reached);
+        lines.push(format!("fact {fact} of `expect.reached` was not reached in {runs}{hint}"));
     }
     lines
 }
@@ -41,16 +41,16 @@ pub(super) fn triggers(scenario: &Scenario) -> BTreeSet<String> {
 
 /// A warning for each trigger that no run reached. Another fault of the same kind would hide that in the counts.
 pub(super) fn missed_triggers(triggers: &BTreeSet<String>, reached: &BTreeMap<Name, u64>) -> Vec<String> {
-    let line = |mark: &String| {
+    let line = |fact: &String| {
         format!(
-            "warning: a fault never occurred, because no run reached its `after`, {mark}{}",
-            suggestion(mark, reached)
+            "warning: a fault never occurred, because no run reached its `after`, {fact}{}",
+            suggestion(fact, reached)
         )
     };
-    triggers.iter().filter(|mark| !reached.contains_key(mark.as_str())).map(line).collect()
+    triggers.iter().filter(|fact| !reached.contains_key(fact.as_str())).map(line).collect()
 }
 
-fn suggestion(mark: &str, reached: &BTreeMap<Name, u64>) -> String {
-    let alike = reached.keys().find(|other| strsim::damerau_levenshtein(mark, other) <= 2);
+fn suggestion(fact: &str, reached: &BTreeMap<Name, u64>) -> String {
+    let alike = reached.keys().find(|other| strsim::damerau_levenshtein(fact, other) <= 2);
     alike.map_or(String::new(), |other| format!("; did you mean {other}?"))
 }

@@ -1,6 +1,6 @@
 //! Finds a `[[fault]]` that takes effect in no run. The counts of its kind hide that if another entry has that kind too.
 
-use contract::mark::Name;
+use contract::fact::Name;
 use kernel::{FaultCount, FaultKind};
 use scenario::units::counted;
 use scenario::{Scenario, Verdict};
@@ -52,7 +52,7 @@ impl IdleFaults {
         // A kind that never fired, and a trigger that no run reached, have their own messages.
         let is_hidden = |entry: &&Entry| {
             faults.get(&entry.kind).is_some_and(|count| count.fired > 0)
-                && entry.trigger.as_deref().is_none_or(|mark| reached.contains_key(mark))
+                && entry.trigger.as_deref().is_none_or(|fact| reached.contains_key(fact))
         };
         let warning = |Entry { kind, number, .. }: &Entry| {
             let (kind, runs) = (kind.name(), counted(runs, "run"));

@@ -30,8 +30,8 @@ impl Novelty {
     /// Adds a run.
     pub fn add(&mut self, verdict: &Verdict) {
         self.runs += 1;
-        for (mark, count) in &verdict.coverage {
-            self.show(xxh3_64_with_seed(mark.as_bytes(), magnitude(*count)));
+        for (fact, count) in &verdict.coverage {
+            self.show(xxh3_64_with_seed(fact.as_bytes(), magnitude(*count)));
         }
         for (kind, count) in verdict.faults.iter().filter(|(_, count)| count.fired > 0) {
             self.show(xxh3_64_with_seed(kind.name().as_bytes(), 100 + magnitude(count.fired)));

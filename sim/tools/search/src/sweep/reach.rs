@@ -27,7 +27,7 @@ const NOTHING: &str = "nothing";
 #[derive(Clone, Debug, Default)]
 pub struct Reach {
     /// By the kind of fact.
-    pub marks: BTreeMap<String, Share>,
+    pub facts: BTreeMap<String, Share>,
     /// Milliseconds for a run, as a power of two so that the file rarely changes; 0 if unknown.
     pub millis: u64,
     /// How often its facts occur, and what grows.
@@ -75,12 +75,12 @@ pub(super) fn usual_of<'s>(scenarios: impl IntoIterator<Item = &'s str>) -> Resu
 pub fn learn(tally: &Tally) -> Result<PathBuf, String> {
     let file = file(&tally.path);
     let mut all = read(&file, |_| true)?;
-    let shares = tally.reached.iter().map(|(mark, &seen)| (mark.to_string(), Share { seen, of: tally.counts.runs }));
+    let shares = tally.reached.iter().map(|(fact, &seen)| (fact.to_string(), Share { seen, of: tally.counts.runs }));
     let millis = (tally.wall.as_millis() as u64 / tally.timed.max(1)).next_power_of_two();
-    let marks: BTreeMap<String, Share> = shares.collect();
-    let runs = marks.keys().map(|mark| (mark.clone(), tally.counts.runs)).collect();
+    let facts: BTreeMap<String, Share> = shares.collect();
+    let runs = facts.keys().map(|fact| (fact.clone(), tally.counts.runs)).collect();
     let amounts = Baseline { runs, bands: tally.amounts.rates.bands(), growth: tally.amounts.growth.to_learn() };
-    all.insert(name(&tally.path), Reach { marks, millis, amounts });
+    all.insert(name(&tally.path), Reach { facts, millis, amounts });
     let mut text = HEAD.to_owned();
     for (name, reach) in all.iter().filter(|(name, _)| file.with_file_name(name).exists()) {
         text += &lines(name, reach);
@@ -98,9 +98,9 @@ fn lines(name: &str, reach: &Reach) -> String {
     for what in growth.iter().flatten() {
         text += &format!("{name}{GROWS}{what}\n");
     }
-    for (mark, Share { seen, of }) in &reach.marks {
-        let band = bands.get(mark).map_or(String::new(), |band| format!(" {band}"));
-        text += &format!("{name} {mark} {seen}/{of}{band}\n");
+    for (fact, Share { seen, of }) in &reach.facts {
+        let band = bands.get(fact).map_or(String::new(), |band| format!(" {band}"));
+        text += &format!("{name} {fact} {seen}/{of}{band}\n");
     }
     text
 }
@@ -143,12 +143,12 @@ fn read_line(line: &str, wants: impl Fn(&str) -> bool, all: &mut BTreeMap<String
         return Some(());
     }
     let band = Band::parse(last);
-    let (name, mark, share) = parse(if band.is_some() { rest } else { line })?;
+    let (name, fact, share) = parse(if band.is_some() { rest } else { line })?;
     if wants(name) {
         let learned = all.entry(name.to_owned()).or_default();
-        learned.marks.insert(mark.to_owned(), share);
-        learned.amounts.runs.insert(mark.to_owned(), share.of);
-        learned.amounts.bands.extend(band.map(|band| (mark.to_owned(), band)));
+        learned.facts.insert(fact.to_owned(), share);
+        learned.amounts.runs.insert(fact.to_owned(), share.of);
+        learned.amounts.bands.extend(band.map(|band| (fact.to_owned(), band)));
     }
     Some(())
 }
@@ -156,10 +156,10 @@ fn read_line(line: &str, wants: impl Fn(&str) -> bool, all: &mut BTreeMap<String
 fn parse(line: &str) -> Option<(&str, &str, Share)> {
     let (names, share) = line.trim_end().rsplit_once(' ')?;
     // Both names may contain blanks.
-    let (name, mark) = names.split_at(names.find(".toml ").map(|at| at + ".toml".len()).or_else(|| names.find(' '))?);
+    let (name, fact) = names.split_at(names.find(".toml ").map(|at| at + ".toml".len()).or_else(|| names.find(' '))?);
     let (seen, of) = share.split_once('/')?;
     let share = Share { seen: seen.parse().ok()?, of: of.parse().ok()? };
-    (share.seen <= share.of).then_some((name, &mark[1..], share))
+    (share.seen <= share.of).then_some((name, &fact[1..], share))
 }
 
 #[cfg(test)]
@@ -188,9 +188,9 @@ mod tests {
 
     proptest::proptest! {
         #[test]
-        fn lines_read_back_and_nothing_panics(name in "[a-zä ]+", mark in "[a-z. ]+", seen: u64, other: String) {
+        fn lines_read_back_and_nothing_panics(name in "[a-zä ]+", fact in "[a-z. ]+", seen: u64, other: String) {
             let name = name + ".toml";
-            assert_eq!(parse(&format!("{name} {mark} {seen}/{seen}")), Some((&*name, &*mark, Share { seen, of: seen })));
+            assert_eq!(parse(&format!("{name} {fact} {seen}/{seen}")), Some((&*name, &*fact, Share { seen, of: seen })));
             parse(&format!("{other} 1/2"));
         }
     }

@@ -92,7 +92,7 @@ impl<'a> Recipe<'a> {
     fn planned(&self, seed: u64) -> Cow<'_, Scenario> {
         match (&self.strategy, changed::aim(&self.aims, seed)) {
             (Some((strategy, lessons)), _) => self.scenario.planned(*strategy, seed, lessons),
-            (None, Some(mark)) => Cow::Owned(self.scenario.aimed(seed, mark)),
+            (None, Some(fact)) => Cow::Owned(self.scenario.aimed(seed, fact)),
             (None, None) => Cow::Borrowed(&self.scenario),
         }
     }
@@ -182,7 +182,7 @@ impl<'a> Recipe<'a> {
         let mut ended = engine.recording().run();
         let mut watch = Watch::new(&drawn.plan);
         let mut own = Seen::default();
-        let states = std::mem::take(&mut ended.history).into_iter().flat_map(|mark| watch.states(&mark));
+        let states = std::mem::take(&mut ended.history).into_iter().flat_map(|fact| watch.states(&fact));
         let states = states.filter(|state| !lessons.seen.has(*state) && own.add(*state)).collect();
         let mut finished = finish(scenario, seed, ended);
         finished.verdict.explored = Some(Explored { states });

@@ -9,7 +9,7 @@ use crate::sweep::novelty::Novelty;
 use crate::sweep::pressure::{Obstacle, Pressure};
 use crate::sweep::reach::{self, Share};
 use crate::sweep::{Options, Recipe, demanded};
-use contract::mark::Name;
+use contract::fact::Name;
 use contract::time::Duration;
 use kernel::{FaultCount, FaultKind};
 use scenario::explore::Lessons;
@@ -186,8 +186,8 @@ impl Counts {
             sum.asked += count.asked;
             sum.fired += count.fired;
         }
-        for (mark, count) in coverage {
-            *self.coverage.entry(mark.clone()).or_default() += count;
+        for (fact, count) in coverage {
+            *self.coverage.entry(fact.clone()).or_default() += count;
         }
     }
 
@@ -229,7 +229,7 @@ impl Tally {
             demanded: demanded::of(scenario, options),
             amounts: Amounts::new(&learned.amounts),
             notices: Notices::new(recipe.strategy.is_none().then(|| StoredRun::of_file(scenario))),
-            usual: learned.marks,
+            usual: learned.facts,
             path: scenario.path.clone(),
             title: scenario.title.clone(),
             counts: Counts { faults, ..Counts::default() },
@@ -261,8 +261,8 @@ impl Tally {
         self.tested.add(&verdict.tested);
         self.aimed += u64::from(verdict.aim.is_some());
         self.counts.add((1, verdict.events), verdict.faults.iter().copied(), &verdict.coverage);
-        for mark in verdict.coverage.keys() {
-            *self.reached.entry(mark.clone()).or_default() += 1;
+        for fact in verdict.coverage.keys() {
+            *self.reached.entry(fact.clone()).or_default() += 1;
         }
         self.virtual_time += u128::from(verdict.virtual_time);
         self.time_under_faults += u128::from(verdict.time_under_faults);
@@ -543,10 +543,10 @@ impl Tally {
         }
         let mut why = if self.is_brief { [missed(), self.tested.setup_gaps()].concat() } else { self.unmet_requests() };
         let runs = self.counts.runs;
-        for (mark, share) in &self.usual {
-            if !self.reached.contains_key(mark.as_str()) && share.is_missed_in(runs - self.aimed) {
+        for (fact, share) in &self.usual {
+            if !self.reached.contains_key(fact.as_str()) && share.is_missed_in(runs - self.aimed) {
                 let counts = format!("in {} of {} before, in 0 of {runs} now", share.seen, counted(share.of, "run"));
-                why.push(format!("fact {mark} has fallen silent: {counts}; if that is intended, sweep with --learn"));
+                why.push(format!("fact {fact} has fallen silent: {counts}; if that is intended, sweep with --learn"));
             }
         }
         why.extend(self.amounts.complaints());

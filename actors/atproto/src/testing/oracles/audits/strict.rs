@@ -6,7 +6,7 @@ use crate::fact::Fact;
 use crate::testing::server::address;
 use component::oracle::{Promises, Violation};
 use component::{Facts, Oracle, Unreadable};
-use contract::{Mark, Observed, ProcessId};
+use contract::{Observed, ProcessId};
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::RangeInclusive;
 
@@ -170,14 +170,14 @@ pub(crate) enum AnyFact {
 }
 
 impl Facts for AnyFact {
-    fn into_mark(self) -> Mark {
+    fn into_fact(self) -> contract::Fact {
         match self {
-            AnyFact::Fact(fact) => fact.into_mark(),
-            AnyFact::Detail(detail) => detail.into_mark(),
+            AnyFact::Fact(fact) => fact.into_fact(),
+            AnyFact::Detail(detail) => detail.into_fact(),
         }
     }
 
-    fn read(mark: &Mark) -> Option<Result<Self, Unreadable>> {
+    fn read(mark: &contract::Fact) -> Option<Result<Self, Unreadable>> {
         match Fact::read(mark) {
             Some(fact) => Some(fact.map(AnyFact::Fact)),
             None => Some(Detail::read(mark)?.map(AnyFact::Detail)),

@@ -3,7 +3,7 @@
 use crate::testing::oracles::watch::Watch;
 use component::oracle;
 use component::trial::{Step, Teller, check, check_generated, find, set};
-use contract::{Mark, Observed};
+use contract::{Fact, Observed};
 
 #[test]
 fn a_watcher_that_gets_everything_in_order_is_accepted() {
@@ -176,14 +176,14 @@ fn generate(steps: &[Step]) -> Vec<Observed> {
     for &(what, a, b) in steps {
         let who = usize::from(a % 2);
         let head = changes.last().map_or(0, |(revision, _)| *revision);
-        let mark = |kind| Mark::new(kind).with("watcher", names[who]);
+        let fact = |kind| Fact::new(kind).with("watcher", names[who]);
         let lacks = |next: usize| changes[next..].iter().position(|(_, key)| key.starts_with(prefixes[who]));
         match what % 8 {
             0..3 => {
                 for key in KEYS.iter().take(1 + usize::from(b > 200)) {
                     let key = if b > 200 { key } else { KEYS[usize::from(b % 3)] };
                     changes.push((head + 1, key));
-                    teller.tell(1, Mark::new("store.changed").with("revision", head + 1).with("key", key));
+                    teller.tell(1, Fact::new("store.changed").with("revision", head + 1).with("key", key));
                 }
             }
             3 if !open[who] => {
@@ -191,25 +191,25 @@ fn generate(steps: &[Step]) -> Vec<Observed> {
                 let from = changes.get(next[who]).map_or(head + 1, |(revision, _)| *revision);
                 // The whole revision is delivered again, so the watcher resumes at its start.
                 next[who] = changes.iter().position(|(revision, _)| *revision >= from).unwrap_or(changes.len());
-                teller.tell(9, mark("watch.started").with("from", from).with("prefix", prefixes[who]));
+                teller.tell(9, fact("watch.started").with("from", from).with("prefix", prefixes[who]));
             }
             4 if open[who] && b < 50 => {
                 open[who] = false;
-                teller.tell(9, mark("watch.stopped"));
+                teller.tell(9, fact("watch.stopped"));
             }
             5 if b < 30 && head > 0 => {
                 compacted = compacted.max(head);
-                teller.tell(1, Mark::new("store.compacted").with("revision", head));
+                teller.tell(1, Fact::new("store.compacted").with("revision", head));
             }
             6 if open[who] && lacks(next[who]).is_none() && head > 0 => {
                 next[who] = changes.len();
-                teller.tell(9, mark("watch.progress").with("revision", head));
+                teller.tell(9, fact("watch.progress").with("revision", head));
             }
             _ if open[who] => {
                 let Some(skip) = lacks(next[who]) else { continue };
                 let (revision, key) = changes[next[who] + skip];
                 next[who] += skip + 1;
-                teller.tell(9, mark("watch.event").with("revision", revision).with("key", key));
+                teller.tell(9, fact("watch.event").with("revision", revision).with("key", key));
             }
             _ => {}
         }
@@ -224,12 +224,12 @@ fn comes_again(facts: &mut Vec<Observed>, pick: usize) -> bool {
 }
 
 fn left_out(facts: &mut Vec<Observed>, pick: usize) -> bool {
-    let followed = |at: usize, mark: &Mark| {
-        let watcher = mark.text("watcher");
+    let followed = |at: usize, fact: &Fact| {
+        let watcher = fact.text("watcher");
         let mut after = facts[at + 1..].iter().filter(|seen| seen.mark.text("watcher") == watcher);
         // The events of one revision may come in any order, so only the next revision shows the gap.
         after.next().is_some_and(|seen| match &*seen.mark.kind {
-            "watch.event" => seen.mark.number("revision") > mark.number("revision"),
+            "watch.event" => seen.mark.number("revision") > fact.number("revision"),
             kind => kind == "watch.progress",
         })
     };

@@ -212,7 +212,7 @@ impl Oracle for Watch {
             | Fact::Stopped { watcher } => watcher.clone(),
         };
         let Some(watcher) = self.watchers.get_mut(&name) else {
-            return Err(Self::invalid_mark(seen, "no watcher of this name has started"));
+            return Err(Self::invalid_fact(seen, "no watcher of this name has started"));
         };
         let watcher = watcher.opened(&name, seen)?;
         let store = &self.store;

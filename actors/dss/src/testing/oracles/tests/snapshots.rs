@@ -5,7 +5,7 @@ use crate::testing::oracles::snapshots::Snapshots;
 use component::trial::{Mutation, Step, Teller, check, check_generated, find, same, set};
 use component::{Facts, oracle};
 use consensus::rcs::schema::snapshot::State;
-use contract::{Mark, Observed};
+use contract::Observed;
 
 /// Snapshot `a` at log entry 5 was superseded by `b` at 9, in revision 6.
 const TWO: &str = "
@@ -172,7 +172,7 @@ struct Story {
 
 impl Story {
     fn tell(&mut self, process: u32, fact: Fact) {
-        self.teller.tell(process, fact.into_mark());
+        self.teller.tell(process, fact.into_fact());
     }
 
     /// The log sees a new state of the snapshot that began in revision `id`.
@@ -249,16 +249,17 @@ fn generate(steps: &[Step]) -> Vec<Observed> {
     story.teller.facts
 }
 
-fn state_is(mark: &Mark, state: &str) -> bool {
-    mark.text("state") == Some(state)
+fn state_is(fact: &contract::Fact, state: &str) -> bool {
+    fact.text("state") == Some(state)
 }
 
 /// Removes a state of a snapshot that is committed later or right before.
 fn skip(facts: &mut Vec<Observed>, pick: usize, state: &str) -> bool {
     let all = facts.clone();
-    let is_committed =
-        |mark: &Mark| all.iter().any(|seen| state_is(&seen.mark, "Committed") && same(&seen.mark, mark, &["snapshot"]));
-    let found = find(facts, "dss.recorded", pick, |_, mark| state_is(mark, state) && is_committed(mark));
+    let is_committed = |fact: &contract::Fact| {
+        all.iter().any(|seen| state_is(&seen.mark, "Committed") && same(&seen.mark, fact, &["snapshot"]))
+    };
+    let found = find(facts, "dss.recorded", pick, |_, fact| state_is(fact, state) && is_committed(fact));
     found.map(|at| facts.remove(at)).is_some()
 }
 

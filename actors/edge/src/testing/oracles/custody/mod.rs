@@ -225,7 +225,7 @@ impl Oracle for Custody {
                 self.stored(ledger, &[id], seen);
                 Ok(())
             }
-            Fact::Moved { from, to } if from == to => Err(Self::invalid_mark(seen, "a move to where it is")),
+            Fact::Moved { from, to } if from == to => Err(Self::invalid_fact(seen, "a move to where it is")),
             Fact::Moved { from, to } => self.moved(&from, &to, seen),
             Fact::Removed { place } => self.removed(&place, seen),
             Fact::Found { place, ids } => self.found(&place, &ids, seen),

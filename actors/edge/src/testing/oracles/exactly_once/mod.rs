@@ -83,7 +83,7 @@ impl ExactlyOnce {
     fn invoked(&mut self, op: u64, action: &str, input: &Value, seen: &Observed) -> Result<(), Violation> {
         let asked = match (action, input) {
             ("ingest", Value::Number(id)) => Asked::Ingest { id: *id },
-            ("ingest", _) => return Err(Self::invalid_mark(seen, "the input of an ingest is a record id")),
+            ("ingest", _) => return Err(Self::invalid_fact(seen, "the input of an ingest is a record id")),
             ("scan", _) => Asked::Scan { held_before: self.ledgers.values().map(Ledger::len).max().unwrap_or(0) },
             _ => Asked::Other,
         };
@@ -101,7 +101,7 @@ impl ExactlyOnce {
             (Asked::Ingest { id }, Outcome::Failed) => return self.failed(id),
             (Asked::Scan { held_before }, Outcome::Ok) => {
                 let ids = Vec::<u64>::from_value(Some(output));
-                let ids = ids.ok_or_else(|| Self::invalid_mark(seen, "the output of a scan is a list of ids"))?;
+                let ids = ids.ok_or_else(|| Self::invalid_fact(seen, "the output of a scan is a list of ids"))?;
                 let scanned = self.scanned(&ids, held_before);
                 return scanned.map_err(|violation| violation.seen_in(&[operation.event]));
             }

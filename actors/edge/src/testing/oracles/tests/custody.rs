@@ -461,7 +461,7 @@ fn staging_found_to_hold_a_doubted_record_may_not_drop_it() {
 
 #[test]
 fn malformed_facts_are_reported_not_passed_over() {
-    for mark in [
+    for fact in [
         "custody.stored ids=[1]",
         "custody.stored place=edge-0/active",
         "custody.stored place=edge-0/active ids=1",
@@ -472,7 +472,7 @@ fn malformed_facts_are_reported_not_passed_over() {
         "custody.recovered",
         "edge.ledger_applied id=1",
     ] {
-        check(oracle::<Custody>(), &format!("edge {mark}   <- MARKS"));
+        check(oracle::<Custody>(), &format!("edge {fact}   <- MARKS"));
     }
 }
 

@@ -10,7 +10,7 @@ fn accepts(lasted: u64) -> bool {
     let mut oracle = (component::oracle::<Outages>().make)();
     let mut state = |second, fact: OutageFact| {
         let at = Time::default() + Duration::from_secs(second);
-        oracle.observe(&Observed { at, process: ProcessId(0), incarnation: 1, event: 0, mark: fact.into_mark() })
+        oracle.observe(&Observed { at, process: ProcessId(0), incarnation: 1, event: 0, mark: fact.into_fact() })
     };
     state(0, OutageFact::Leads { token: 5 }).unwrap();
     for second in 1..=100 {

@@ -3,7 +3,7 @@
 use crate::testing::oracles::files::Files;
 use component::oracle;
 use component::trial::{Step, Teller, check, check_generated, find, set};
-use contract::{Mark, Observed, mark};
+use contract::{Fact, Observed, mark};
 
 #[test]
 fn saves_reads_and_a_save_that_was_never_acknowledged_are_accepted() {
@@ -160,7 +160,7 @@ fn marks_without_their_facts_are_reported() {
 fn generate(steps: &[Step]) -> Vec<Observed> {
     let mut teller = Teller::default();
     let (mut version, mut visible) = (0_u64, (0_u64, 0_u64));
-    let mut say = |who: u8, mark: Mark| teller.tell(u32::from(who % 3), mark);
+    let mut say = |who: u8, fact: Fact| teller.tell(u32::from(who % 3), fact);
     for (nth, &(who, kind, _)) in steps.iter().enumerate() {
         let digest = 100 + nth as u64;
         match kind % 4 {
@@ -182,14 +182,14 @@ fn generate(steps: &[Step]) -> Vec<Observed> {
 }
 
 fn reads_something_else(facts: &mut Vec<Observed>, pick: usize) -> bool {
-    let after_a_save = |_: usize, mark: &Mark| mark.number("version").is_some_and(|version| version > 0);
+    let after_a_save = |_: usize, fact: &Fact| fact.number("version").is_some_and(|version| version > 0);
     let Some(at) = find(facts, "file.read", pick, after_a_save) else { return false };
     set(&mut facts[at], "digest", 7_u64);
     true
 }
 
 fn reads_nothing(facts: &mut Vec<Observed>, pick: usize) -> bool {
-    let after_a_save = |_: usize, mark: &Mark| mark.number("version").is_some_and(|version| version > 0);
+    let after_a_save = |_: usize, fact: &Fact| fact.number("version").is_some_and(|version| version > 0);
     let Some(at) = find(facts, "file.read", pick, after_a_save) else { return false };
     set(&mut facts[at], "version", 0_u64);
     true

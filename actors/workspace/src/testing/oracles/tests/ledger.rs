@@ -3,7 +3,7 @@
 use crate::testing::oracles::ledger::Ledger;
 use component::oracle;
 use component::trial::{Step, Teller, check, check_generated, find, set};
-use contract::{Mark, Observed, Value};
+use contract::{Fact, Observed, Value};
 
 #[test]
 fn what_was_acknowledged_is_read_again() {
@@ -166,8 +166,8 @@ fn digest(number: u64) -> u64 {
     number * 7 + 3
 }
 
-fn ledger(kind: &'static str) -> Mark {
-    Mark::new(kind).with("ledger", "l")
+fn ledger(kind: &'static str) -> Fact {
+    Fact::new(kind).with("ledger", "l")
 }
 
 /// Two writers take turns, a third process reads a part or up to the end, and repairs cut what follows the end.
@@ -178,17 +178,17 @@ fn generate(steps: &[Step]) -> Vec<Observed> {
         match what % 4 {
             0 | 1 => {
                 let digests: Vec<u64> = (last + 1..=last + 1 + u64::from(a % 3)).map(digest).collect();
-                let mark = ledger("ledger.acked").with("first", last + 1).with("digests", digests.clone());
-                teller.tell(1 + u32::from(b % 2), mark);
+                let fact = ledger("ledger.acked").with("first", last + 1).with("digests", digests.clone());
+                teller.tell(1 + u32::from(b % 2), fact);
                 last += digests.len() as u64;
             }
             2 => {
                 let from = 1 + u64::from(a) % (last + 1);
                 let until = if b % 3 == 0 { from + (last + 1 - from) / 2 } else { last + 1 };
                 let digests: Vec<u64> = (from..until).map(digest).collect();
-                let mark = ledger("ledger.read").with("from", from).with("digests", digests);
+                let fact = ledger("ledger.read").with("from", from).with("digests", digests);
                 teller.tell(3, ledger("ledger.reading"));
-                teller.tell(3, mark.with("more", until <= last));
+                teller.tell(3, fact.with("more", until <= last));
             }
             _ => teller.tell(2, ledger("ledger.cut").with("last", last)),
         }
@@ -196,12 +196,12 @@ fn generate(steps: &[Step]) -> Vec<Observed> {
     teller.facts
 }
 
-fn numbers(mark: &Mark) -> Vec<u64> {
-    mark.numbers("digests")
+fn numbers(fact: &Fact) -> Vec<u64> {
+    fact.numbers("digests")
 }
 
 fn an_event_is_missing_at_the_end(facts: &mut Vec<Observed>, pick: usize) -> bool {
-    let whole = |_: usize, mark: &Mark| !numbers(mark).is_empty() && mark.flag("more") == Some(false);
+    let whole = |_: usize, fact: &Fact| !numbers(fact).is_empty() && fact.flag("more") == Some(false);
     let Some(at) = find(facts, "ledger.read", pick, whole) else { return false };
     let mut digests = numbers(&facts[at].mark);
     digests.pop();
@@ -210,7 +210,7 @@ fn an_event_is_missing_at_the_end(facts: &mut Vec<Observed>, pick: usize) -> boo
 }
 
 fn an_event_is_another(facts: &mut Vec<Observed>, pick: usize) -> bool {
-    let Some(at) = find(facts, "ledger.read", pick, |_, mark| !numbers(mark).is_empty()) else { return false };
+    let Some(at) = find(facts, "ledger.read", pick, |_, fact| !numbers(fact).is_empty()) else { return false };
     let mut digests = numbers(&facts[at].mark);
     digests[0] += 1;
     set(&mut facts[at], "digests", digests);
@@ -218,7 +218,7 @@ fn an_event_is_another(facts: &mut Vec<Observed>, pick: usize) -> bool {
 }
 
 fn a_number_is_given_twice(facts: &mut Vec<Observed>, pick: usize) -> bool {
-    let later = |_: usize, mark: &Mark| mark.number("first").is_some_and(|first| first > 1);
+    let later = |_: usize, fact: &Fact| fact.number("first").is_some_and(|first| first > 1);
     let Some(at) = find(facts, "ledger.acked", pick, later) else { return false };
     let first = facts[at].mark.number("first").expect("it was looked at");
     set(&mut facts[at], "first", first - 1);
@@ -226,7 +226,7 @@ fn a_number_is_given_twice(facts: &mut Vec<Observed>, pick: usize) -> bool {
 }
 
 fn a_cut_goes_too_far(facts: &mut Vec<Observed>, pick: usize) -> bool {
-    let any = |_: usize, mark: &Mark| mark.number("last").is_some_and(|last| last > 0);
+    let any = |_: usize, fact: &Fact| fact.number("last").is_some_and(|last| last > 0);
     let Some(at) = find(facts, "ledger.cut", pick, any) else { return false };
     let last = facts[at].mark.number("last").expect("it was looked at");
     set(&mut facts[at], "last", Value::Number(last - 1));

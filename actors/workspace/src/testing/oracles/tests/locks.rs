@@ -3,7 +3,7 @@
 use crate::testing::oracles::locks::Locks;
 use component::oracle;
 use component::trial::{Step, Teller, check, check_generated, find, set};
-use contract::{Mark, Observed, mark};
+use contract::{Fact, Observed, mark};
 
 #[test]
 fn a_lock_goes_from_hand_to_hand_and_a_dead_holder_is_replaced() {
@@ -102,7 +102,7 @@ fn generate(steps: &[Step]) -> Vec<Observed> {
         let (who, lock) = (usize::from(a % 4), usize::from(b % 2));
         let mine = token(who, incarnations[who]);
         let name = ["l", "m"][lock];
-        let mut say = |mark: Mark| teller.tell_as(who as u32, incarnations[who], mark);
+        let mut say = |fact: Fact| teller.tell_as(who as u32, incarnations[who], fact);
         match held[lock].clone() {
             _ if c % 8 == 0 => {
                 say(mark!("system.exit", reason = "crash"));

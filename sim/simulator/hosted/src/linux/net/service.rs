@@ -5,7 +5,7 @@ use super::connection::State;
 use crate::linux::Os;
 use crate::linux::ids::SocketId;
 use crate::outside::Outside;
-use contract::{Mark, Value};
+use contract::{Fact, Value};
 use scenario::CHECKED;
 use scenario::wire::service::{Service, Session};
 use std::collections::BTreeMap;
@@ -63,6 +63,6 @@ impl Os {
     /// The final check of an outside service.
     pub(in crate::linux) fn report_requests(&mut self) {
         let ids = self.net.served.iter().flat_map(|it| it.service.received()).map(|id| Value::from(id.to_string()));
-        self.outside.mark(Mark::new(CHECKED).with("lines", Value::List(ids.collect())));
+        self.outside.mark(Fact::new(CHECKED).with("lines", Value::List(ids.collect())));
     }
 }

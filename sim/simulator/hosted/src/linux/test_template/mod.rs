@@ -13,7 +13,7 @@ use crate::setup::Command;
 use contract::history::{COMPLETE, INVOKE, Outcome};
 use contract::machine::Claim;
 use contract::program::{FIRST_STEP_ID, Script, ScriptKind, TestTemplate, WORKING};
-use contract::{Duration, Mark, Time, Value};
+use contract::{Duration, Fact, Time, Value};
 use oracles::{Assertion, Facts};
 use plan::Plan;
 use scenario::{Blame, CHECKED, NodeLog};
@@ -184,7 +184,7 @@ impl Os {
             self.finish_drivers();
         } else if stage >= Stage::Done {
             self.scripts().next = None;
-            self.outside.mark(Mark::new("workload.done"));
+            self.outside.mark(Fact::new("workload.done"));
         }
     }
 
@@ -275,7 +275,7 @@ impl Os {
         let is_quiet = scripts.running.is_empty() && scripts.queued.is_none() && scripts.next.is_none();
         if scripts.stage == Stage::Driving && is_quiet {
             self.enter(Stage::Done);
-            self.outside.mark(Mark::new("workload.done"));
+            self.outside.mark(Fact::new("workload.done"));
         }
     }
 
@@ -295,7 +295,7 @@ impl Os {
 
     fn end_last(&mut self) {
         self.enter(Stage::Checked);
-        self.outside.mark(Mark::new(CHECKED).with("lines", Value::List(Vec::new())));
+        self.outside.mark(Fact::new(CHECKED).with("lines", Value::List(Vec::new())));
     }
 
     fn warn(&self, sentence: String) {
@@ -332,18 +332,18 @@ impl Os {
     /// Lets faults keep pace with a driver that runs for long, which would otherwise count as one operation.
     fn tick(&mut self, gap: Duration) {
         if self.scripts().drivers().next().is_some() && self.outside.ask_machine(|it| it.is_healed().into()) == 0 {
-            self.outside.mark(Mark::new(WORKING));
+            self.outside.mark(Fact::new(WORKING));
             let gap = TICK.min(2 * gap);
             self.scripts().tick = Some((self.outside.now + gap, gap));
         }
     }
 
     fn invoke_script(&mut self, id: u64, name: &str) {
-        self.outside.mark(Mark::new(INVOKE).with("id", id).with("action", "step").with("input", name));
+        self.outside.mark(Fact::new(INVOKE).with("id", id).with("action", "step").with("input", name));
     }
 
     fn complete_script(&mut self, id: u64, outcome: Outcome) {
-        let completed = Mark::new(COMPLETE).with("id", id).with("outcome", outcome.word());
+        let completed = Fact::new(COMPLETE).with("id", id).with("outcome", outcome.word());
         self.outside.mark(completed.with("output", Value::List(Vec::new())));
     }
 
@@ -389,7 +389,7 @@ impl Os {
     /// Antithesis holds each script to this property, also under faults.
     fn assert_success(&mut self, Running { script, log, .. }: &Running, failure: Option<String>) {
         let message = format!("`{}` exits with 0", script.name());
-        let mut mark = Assertion::Always { message, condition: failure.is_none() }.into_mark();
+        let mut mark = Assertion::Always { message, condition: failure.is_none() }.into_fact();
         if let Some(status) = failure {
             let log = String::from_utf8_lossy(log);
             let why = [vec![status.clone()], error_lines(&log)].concat().join("; ");

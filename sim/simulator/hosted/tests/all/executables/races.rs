@@ -62,9 +62,9 @@ fn only_some_seeds_rest_between_steps() {
         let project = counter("anonymous", "atomic", &format!("swarm.preempt = false\n{keys}"));
         BTreeSet::from_iter((0..8).map(|seed| {
             let history = project.expect(Exit::Passed, &format!("history @/test.toml --seed {seed}"));
-            let marks = history.lines().filter_map(|line| serde_json::from_str::<Value>(line).ok());
-            let invoked = marks.filter(|mark| mark["mark"]["kind"] == "history.invoke");
-            let times = Vec::from_iter(invoked.map(|mark| mark["at"].as_u64().unwrap()));
+            let facts = history.lines().filter_map(|line| serde_json::from_str::<Value>(line).ok());
+            let invoked = facts.filter(|fact| fact["mark"]["kind"] == "history.invoke");
+            let times = Vec::from_iter(invoked.map(|fact| fact["at"].as_u64().unwrap()));
             times[39] - times[0] > 10_000_000
         }))
     };

@@ -125,10 +125,10 @@ impl FaultEntry {
     }
 
     /// Lets a fault wait for this kind of fact, or for none. An action never waits for a fact.
-    pub(crate) fn set_awaited(&mut self, mark: Option<&str>) {
+    pub(crate) fn set_awaited(&mut self, fact: Option<&str>) {
         if let EntryKind::Fault { after, .. } = &mut self.kind {
-            *after = mark.map(str::to_owned);
-            self.options.points.take_if(|_| mark.is_some());
+            *after = fact.map(str::to_owned);
+            self.options.points.take_if(|_| fact.is_some());
         }
     }
 

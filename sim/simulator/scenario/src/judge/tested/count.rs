@@ -3,7 +3,7 @@
 use super::Finding;
 use super::exposure::Exposure;
 use contract::Time;
-use contract::mark::Name;
+use contract::fact::Name;
 use oracles::Report;
 use serde::{Deserialize, Serialize};
 

@@ -1,7 +1,7 @@
 //! Follows the assertions that must hold, or be reached, at least once in a sweep.
 
 use super::{Finding, Tested};
-use contract::{Mark, Observed};
+use contract::{Fact, Observed};
 use oracles::{Assertion, Facts, REPORTED_ONCE};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
@@ -46,19 +46,19 @@ impl Tested {
 }
 
 impl Goals {
-    pub fn see(&mut self, mark: &Mark) {
-        let (message, state) = match Assertion::read(mark) {
+    pub fn see(&mut self, fact: &Fact) {
+        let (message, state) = match Assertion::read(fact) {
             Some(Ok(Assertion::Declared { message })) => (message, State::Unreached),
             Some(Ok(Assertion::Sometimes { message, condition })) => {
                 (message, if condition { State::Met } else { State::Unmet })
             }
-            Some(Ok(Assertion::Always { message, .. })) if mark.get(REPORTED_ONCE).is_some() => {
+            Some(Ok(Assertion::Always { message, .. })) if fact.get(REPORTED_ONCE).is_some() => {
                 self.has_silent_checks = true;
                 (message, State::Met)
             }
             _ => return,
         };
-        self.raise(message, Goal { state, place: mark.text("place").map(str::to_owned) });
+        self.raise(message, Goal { state, place: fact.text("place").map(str::to_owned) });
     }
 
     pub(super) fn add(&mut self, other: &Goals) {

@@ -18,7 +18,7 @@ pub(crate) use risk::{Lateness, Risk, Usage, WATCHING_SEEDS, Watched};
 pub(crate) use sameness::Sameness;
 
 use super::choice::{Asked, CONVERGENCE};
-use contract::mark::Name;
+use contract::fact::Name;
 use count::{Count, is_default};
 use oracles::{Panel, reports};
 use serde::{Deserialize, Serialize};

@@ -1,7 +1,7 @@
 //! Finds an upgrade test whose other build never serves. Rollbacks and other nodes can hide that from every single run.
 
 use super::Finding;
-use contract::mark::Name;
+use contract::fact::Name;
 use kernel::World;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;

@@ -1,7 +1,7 @@
 //! Notices a workload whose writes are all alike. Any one of them then explains a read, so no loss of another shows.
 
 use contract::history::{COMPLETE, INVOKE, Outcome};
-use contract::{Mark, Value};
+use contract::{Fact, Value};
 use std::collections::BTreeMap;
 
 /// Fewer equal writes may be the retries of one.
@@ -23,8 +23,8 @@ enum Series {
 }
 
 impl Sameness {
-    pub fn see(&mut self, mark: &Mark) {
-        let Some((name, new)) = self.acknowledged_by(mark) else { return };
+    pub fn see(&mut self, fact: &Fact) {
+        let Some((name, new)) = self.acknowledged_by(fact) else { return };
         match self.series.entry(name).or_insert_with(|| Series::Alike { identity: new.clone(), count: 0 }) {
             Series::Alike { identity, count } if *identity == new => *count += 1,
             series => *series = Series::Varied,
@@ -40,24 +40,24 @@ impl Sameness {
         })
     }
 
-    fn acknowledged_by(&mut self, mark: &Mark) -> Option<(&'static str, Value)> {
-        let field = |name| mark.get(name).cloned();
-        match &*mark.kind {
+    fn acknowledged_by(&mut self, fact: &Fact) -> Option<(&'static str, Value)> {
+        let field = |name| fact.get(name).cloned();
+        match &*fact.kind {
             "log.acked" => Some(("entries have the same `index`", Value::List(vec![field("log")?, field("index")?]))),
             "delivery.acked" => Some(("messages are equal", field("message")?)),
             INVOKE => {
-                let name = match mark.text("action")? {
+                let name = match fact.text("action")? {
                     "write" | "cas" => "writes have the same key and value",
                     "insert" => "inserts have the same element",
                     _ => return None,
                 };
                 // Operations that only `convergence` follows need no input.
                 let input = field("input").filter(|input| matches!(input, Value::List(items) if items.len() > 1))?;
-                self.open.insert(mark.number("id")?, (name, input));
+                self.open.insert(fact.number("id")?, (name, input));
                 None
             }
             COMPLETE => {
-                self.open.remove(&mark.number("id")?).filter(|_| mark.text("outcome") == Some(Outcome::Ok.word()))
+                self.open.remove(&fact.number("id")?).filter(|_| fact.text("outcome") == Some(Outcome::Ok.word()))
             }
             _ => None,
         }

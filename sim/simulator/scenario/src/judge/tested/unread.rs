@@ -1,6 +1,6 @@
 //! Recognises facts that are meant for an oracle, which does not run or does not know them by that name.
 
-use contract::Mark;
+use contract::Fact;
 use contract::history::INVOKE;
 use oracles::skipped::{REGISTERS, TRANSACTIONS};
 use oracles::{OracleKind, Panel};
@@ -66,19 +66,19 @@ pub(crate) fn action(action: &str, running: &[&str]) -> Option<String> {
 }
 
 /// The complaint about an action or a field that the `named` oracles ignore, although it resembles one of theirs.
-pub(crate) fn misnamed(mark: &Mark, named: &[&str]) -> Option<String> {
-    match &*mark.kind {
-        INVOKE => misnamed_action(mark.text("action")?, named),
-        "log.read" => misnamed_field(mark, "until").or_else(|| misnamed_field(mark, "since")),
-        "delivery.sent" if named.contains(&"delivery_order") => misnamed_field(mark, "key"),
+pub(crate) fn misnamed(fact: &Fact, named: &[&str]) -> Option<String> {
+    match &*fact.kind {
+        INVOKE => misnamed_action(fact.text("action")?, named),
+        "log.read" => misnamed_field(fact, "until").or_else(|| misnamed_field(fact, "since")),
+        "delivery.sent" if named.contains(&"delivery_order") => misnamed_field(fact, "key"),
         _ => None,
     }
 }
 
 /// The oracles themselves notice that a required field is missing.
-fn misnamed_field(mark: &Mark, optional: &str) -> Option<String> {
-    let (written, _) = mark.facts.iter().find(|(name, _)| strsim::damerau_levenshtein(name, optional) == 1)?;
-    mark.get(optional).is_none().then(|| format!("`{}` has no field `{written}`: call it `{optional}`", mark.kind))
+fn misnamed_field(fact: &Fact, optional: &str) -> Option<String> {
+    let (written, _) = fact.fields.iter().find(|(name, _)| strsim::damerau_levenshtein(name, optional) == 1)?;
+    fact.get(optional).is_none().then(|| format!("`{}` has no field `{written}`: call it `{optional}`", fact.kind))
 }
 
 fn misnamed_action(action: &str, named: &[&str]) -> Option<String> {

@@ -91,7 +91,7 @@ pub fn mutants(session: &mut Session<'_, '_>, args: &MutantsArgs) -> Outcome {
         program: &sample.program,
         root: project.root(),
         paths: &args.paths,
-        knows_reach: scenarios.iter().any(|it| reach::usual(&it.path).is_ok_and(|reach| !reach.marks.is_empty())),
+        knows_reach: scenarios.iter().any(|it| reach::usual(&it.path).is_ok_and(|reach| !reach.facts.is_empty())),
         time: args.time,
         shrink_time: Some(args.shrink_time).filter(|time| !time.is_zero()),
         folder: &folder,

@@ -1,9 +1,9 @@
 //! A shop that takes and cancels orders, with mistakes that break no invariant. The knob `mistake` selects one.
 
 use contract::cell::blueprint;
+use contract::fact::Meaning;
 use contract::history::{Done, Op, Outcome};
 use contract::knobs::Knob;
-use contract::mark::Meaning;
 use contract::plan::{Core, Role, RoleKind};
 use contract::{Actor, Addr, Context, Duration, Halt, Open, ProcessId, inbox, mark, message};
 use runner::Registry;
@@ -163,7 +163,7 @@ impl Buyer {
         if id == self.orders {
             return ctx.mark(mark!("workload.done"));
         }
-        ctx.mark(Op { id, action: if id % 2 == 1 { "cancel" } else { "buy" }, input: id.into() }.into_mark());
+        ctx.mark(Op { id, action: if id % 2 == 1 { "cancel" } else { "buy" }, input: id.into() }.into_fact());
         ctx.set_timer((), Duration::from_millis(20));
     }
 }
@@ -182,7 +182,7 @@ impl Actor for Buyer {
         let BuyerInbox::Receipt(Receipt { id, is_accepted }) = message;
         if id == self.order() {
             let outcome = if is_accepted { Outcome::Ok } else { Outcome::Failed };
-            ctx.mark(Done { id, outcome, output: is_accepted.into() }.into_mark());
+            ctx.mark(Done { id, outcome, output: is_accepted.into() }.into_fact());
             self.receipts.push(is_accepted);
             self.begin(ctx);
         }

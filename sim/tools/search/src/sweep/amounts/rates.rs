@@ -6,8 +6,8 @@
 //! Dvoretzky, Kiefer and Wolfowitz for the learned runs, from which the band was chosen, and of Hoeffding for the new.
 
 use super::{Baseline, LUCK};
+use contract::fact::Name;
 use contract::history::INVOKE;
-use contract::mark::Name;
 use scenario::units::counted;
 use std::collections::BTreeMap;
 use std::fmt;
@@ -58,9 +58,9 @@ impl fmt::Display for Band {
 impl Rates {
     pub fn new(learned: &Baseline) -> Rates {
         let mut usual = BTreeMap::new();
-        for (mark, &runs) in &learned.runs {
-            if let Some(&band) = learned.bands.get(mark) {
-                usual.insert(mark.clone(), Usual { band, runs });
+        for (fact, &runs) in &learned.runs {
+            if let Some(&band) = learned.bands.get(fact) {
+                usual.insert(fact.clone(), Usual { band, runs });
             }
         }
         Rates { usual, ..Rates::default() }
@@ -70,14 +70,14 @@ impl Rates {
     pub fn add(&mut self, coverage: &BTreeMap<Name, u64>) {
         self.runs += 1;
         let operations = coverage.get(INVOKE).copied().unwrap_or(1);
-        for (mark, &count) in coverage {
-            *self.octaves.entry(mark.clone()).or_default().entry(octave(count, operations)).or_default() += 1;
+        for (fact, &count) in coverage {
+            *self.octaves.entry(fact.clone()).or_default().entry(octave(count, operations)).or_default() += 1;
         }
     }
 
     /// The band of each fact that some run had.
     pub fn bands(&self) -> BTreeMap<String, Band> {
-        self.octaves.iter().map(|(mark, octaves)| (mark.to_string(), self.band(octaves))).collect()
+        self.octaves.iter().map(|(fact, octaves)| (fact.to_string(), self.band(octaves))).collect()
     }
 
     fn band(&self, octaves: &BTreeMap<i32, u64>) -> Band {
@@ -102,8 +102,8 @@ impl Rates {
     /// Names the facts that have shifted. Those that no run had are left to the check for silent facts.
     pub fn complaints(&self) -> Vec<String> {
         let mut lines = Vec::new();
-        for (mark, usual) in &self.usual {
-            let Some(octaves) = self.octaves.get(mark.as_str()) else { continue };
+        for (fact, usual) in &self.usual {
+            let Some(octaves) = self.octaves.get(fact.as_str()) else { continue };
             let runs_from = |rate: f64| -> u64 {
                 octaves.iter().filter(|(octave, _)| start(**octave) >= rate).map(|(_, runs)| runs).sum()
             };
@@ -119,7 +119,7 @@ impl Rates {
             let now = format!("{} in {} now", self.band(octaves), counted(self.runs, "run"));
             let rates = format!("{} per operation before, {now}", usual.band);
             lines.push(format!(
-                "fact {mark} has become much {direction}: {rates}; if that is intended, sweep with --learn"
+                "fact {fact} has become much {direction}: {rates}; if that is intended, sweep with --learn"
             ));
         }
         lines
@@ -163,7 +163,7 @@ mod tests {
     }
 
     fn check(before: &Rates, mut now: Rates) -> String {
-        now.usual = before.bands().into_iter().map(|(mark, band)| (mark, Usual { band, runs: before.runs })).collect();
+        now.usual = before.bands().into_iter().map(|(fact, band)| (fact, Usual { band, runs: before.runs })).collect();
         now.complaints().concat()
     }
 

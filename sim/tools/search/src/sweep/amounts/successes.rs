@@ -42,23 +42,23 @@ impl Tries {
 
 impl Successes {
     pub fn new(learned: &Baseline) -> Successes {
-        let marks = &learned.runs;
-        let invoked = marks.keys().filter_map(|mark| mark.strip_prefix(INVOKED));
+        let facts = &learned.runs;
+        let invoked = facts.keys().filter_map(|fact| fact.strip_prefix(INVOKED));
         let (guarded, known) =
-            invoked.map(str::to_owned).partition(|action| marks.contains_key(&format!("{SUCCEEDED}{action}")));
+            invoked.map(str::to_owned).partition(|action| facts.contains_key(&format!("{SUCCEEDED}{action}")));
         Successes { known, guarded, ..Successes::default() }
     }
 
     pub fn add(&mut self, verdict: &Verdict) {
         let mut invoked = 0;
         let mut has_succeeded = false;
-        for (mark, count) in &verdict.coverage {
-            if let Some(action) = mark.strip_prefix(INVOKED) {
+        for (fact, count) in &verdict.coverage {
+            if let Some(action) = fact.strip_prefix(INVOKED) {
                 let tries = self.tries.entry(action.to_owned()).or_default();
                 tries.runs += 1;
                 tries.invoked += count;
                 invoked += count;
-            } else if let Some(action) = mark.strip_prefix(SUCCEEDED) {
+            } else if let Some(action) = fact.strip_prefix(SUCCEEDED) {
                 self.tries.entry(action.to_owned()).or_default().succeeded += count;
                 has_succeeded = true;
             }

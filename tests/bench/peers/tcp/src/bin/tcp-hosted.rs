@@ -61,8 +61,8 @@ fn main() -> anyhow::Result<()> {
         let mut world =
             World::new(Arc::new(plan), &Settings { network, events_max: u64::MAX, ..Settings::default() }, 1);
         world.run_until(Time(1 << 60));
-        let mut marks = Vec::new();
-        world.take_marks(&mut marks);
-        Ok(marks.iter().filter_map(|seen| seen.mark.number("units")).sum())
+        let mut facts = Vec::new();
+        world.take_facts(&mut facts);
+        Ok(facts.iter().filter_map(|seen| seen.mark.number("units")).sum())
     })
 }

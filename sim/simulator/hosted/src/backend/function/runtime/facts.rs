@@ -2,7 +2,7 @@
 //! and are printed if it has none.
 
 use super::{downcast, subscriber};
-use contract::{Mark, Value};
+use contract::{Fact, Value};
 use std::any::TypeId;
 use std::cell::Cell;
 use std::fmt::{Debug, Write};
@@ -109,7 +109,7 @@ impl Subscriber for Listener {
     fn event(&self, event: &Event<'_>) {
         let metadata = event.metadata();
         if is_fact(metadata) {
-            let mut fields = Fields(Mark::new(""));
+            let mut fields = Fields(Fact::new(""));
             event.record(&mut fields);
             super::handle::mark(&fields.0);
             if !self.known().is_some_and(|own| own.enabled(metadata)) {
@@ -161,13 +161,13 @@ impl Subscriber for Listener {
     }
 }
 
-struct Fields(Mark);
+struct Fields(Fact);
 
 impl Fields {
     fn add(&mut self, field: &Field, value: Value) {
         match (field.name(), value) {
             (FACT, Value::Text(kind)) => self.0.kind = kind.into(),
-            (name, value) => self.0.facts.push((name.into(), value)),
+            (name, value) => self.0.fields.push((name.into(), value)),
         }
     }
 }

@@ -4,7 +4,7 @@ use crate::abi::private;
 use crate::setup::Setup;
 use crate::zone::Zone;
 use component::Facts;
-use contract::Mark;
+use contract::Fact;
 use std::ffi::CString;
 use std::hash::{BuildHasher, RandomState};
 use std::sync::OnceLock;
@@ -65,13 +65,13 @@ pub(super) fn random() -> u64 {
 
 /// Reports a fact to the oracles. Does nothing outside the simulator.
 pub fn report(fact: impl Facts) {
-    mark(&fact.into_mark());
+    mark(&fact.into_fact());
 }
 
 /// Reports a fact to the oracles. Does nothing outside the simulator.
-pub fn mark(mark: &Mark) {
+pub fn mark(fact: &Fact) {
     if is_simulated() {
         // SAFETY: this is a copy, and the call takes a reference to a fact.
-        unsafe { super::call(private::MARK, [std::ptr::from_ref(mark) as usize]) };
+        unsafe { super::call(private::FACT, [std::ptr::from_ref(fact) as usize]) };
     }
 }

@@ -19,9 +19,9 @@ pub(super) fn digests(world: &World) -> Vec<String> {
     let mut by_kind: BTreeMap<&str, u64> = BTreeMap::new();
     for happening in world.happenings().filter(|it| it.event > forgotten) {
         for note in happening.notes {
-            if let Note::Mark { mark, .. } = note {
-                let digest = by_kind.entry(&mark.kind).or_default();
-                *digest = xxh3_64_with_seed(mark.to_string().as_bytes(), *digest);
+            if let Note::Fact { fact, .. } = note {
+                let digest = by_kind.entry(&fact.kind).or_default();
+                *digest = xxh3_64_with_seed(fact.to_string().as_bytes(), *digest);
             }
         }
     }

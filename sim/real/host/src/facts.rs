@@ -5,18 +5,18 @@ use std::io::{self, Write};
 use std::sync::mpsc;
 
 /// Takes facts in the order in which a process states them, before any later effect becomes visible.
-pub trait MarkSink: Send {
+pub trait FactSink: Send {
     /// Takes one fact.
     fn state(&mut self, observed: &Observed);
 }
 
 /// The exit status of a process whose facts nobody can read any more.
-pub const MARKS_LOST: u8 = 23;
+pub const FACTS_LOST: u8 = 23;
 
 /// One JSON object a line, each with one unbuffered write: at most `PIPE_BUF` bytes arrive whole or not
 /// at all when the process is killed; a longer line cut short is recognised by its missing newline.
 ///
-/// A line that cannot be written ends the OS process at that point, with [`MARKS_LOST`]: otherwise the
+/// A line that cannot be written ends the OS process at that point, with [`FACTS_LOST`]: otherwise the
 /// oracles would see a history with gaps, and report false violations.
 #[derive(Debug)]
 pub struct JsonLines<W: Write + Send> {
@@ -39,7 +39,7 @@ impl JsonLines<std::fs::File> {
     }
 }
 
-impl<W: Write + Send> MarkSink for JsonLines<W> {
+impl<W: Write + Send> FactSink for JsonLines<W> {
     fn state(&mut self, observed: &Observed) {
         self.line.clear();
         let written = serde_json::to_writer(&mut self.line, observed).map_err(io::Error::from).and_then(|()| {
@@ -48,7 +48,7 @@ impl<W: Write + Send> MarkSink for JsonLines<W> {
         });
         if let Err(error) = written {
             eprintln!("facts cannot be written ({error}): process {} ends here", observed.process.0);
-            std::process::exit(i32::from(MARKS_LOST));
+            std::process::exit(i32::from(FACTS_LOST));
         }
     }
 }
@@ -57,7 +57,7 @@ impl<W: Write + Send> MarkSink for JsonLines<W> {
 #[derive(Clone, Debug)]
 pub struct Channel(pub mpsc::Sender<Observed>);
 
-impl MarkSink for Channel {
+impl FactSink for Channel {
     fn state(&mut self, observed: &Observed) {
         // The receiver ends before its processes only when their run has been judged.
         let _ = self.0.send(observed.clone());

@@ -1,7 +1,7 @@
 //! Facts and histories: oracles read exactly what was reported.
 
 use contract::history::{Done, Op, Outcome};
-use contract::{Mark, Value, mark};
+use contract::{Fact, Value, mark};
 
 #[test]
 fn a_fact_gives_each_fact_back_by_name_and_type() {
@@ -23,15 +23,15 @@ fn a_fact_reads_as_one_line() {
 #[test]
 fn a_list_of_other_things_leaves_out_what_is_no_number() {
     let mixed = Value::List(vec![Value::Number(1), Value::Text("two".into()), Value::Number(3)]);
-    assert_eq!(Mark::new("a.b").with("ids", mixed).numbers("ids"), [1, 3]);
+    assert_eq!(Fact::new("a.b").with("ids", mixed).numbers("ids"), [1, 3]);
 }
 
 #[test]
 fn an_invocation_and_its_completion_are_facts_of_the_same_operation() {
     let op = Op { id: 5, action: "append", input: Value::Number(9) };
-    assert_eq!(op.into_mark(), mark!("history.invoke", id = 5_u64, action = "append", input = 9_u64));
+    assert_eq!(op.into_fact(), mark!("history.invoke", id = 5_u64, action = "append", input = 9_u64));
     for (outcome, word) in [(Outcome::Ok, "ok"), (Outcome::Failed, "fail"), (Outcome::Unknown, "info")] {
         let done = Done { id: 5, outcome, output: Value::Flag(true) };
-        assert_eq!(done.into_mark(), mark!("history.complete", id = 5_u64, outcome = word, output = true));
+        assert_eq!(done.into_fact(), mark!("history.complete", id = 5_u64, outcome = word, output = true));
     }
 }

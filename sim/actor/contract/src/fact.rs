@@ -52,23 +52,24 @@ fn negative<'de, D: serde::Deserializer<'de>>(deserializer: D) -> Result<i64, D:
 
 /// A fact as [`mark!`](crate::mark!) makes it: a kind such as `"edge.acked"`, and named values.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
-pub struct Mark {
+pub struct Fact {
     /// What happened, as `component.event`.
     pub kind: Name,
     /// The values that oracles and reports need.
-    pub facts: Vec<(Name, Value)>,
+    #[serde(rename = "facts")]
+    pub fields: Vec<(Name, Value)>,
 }
 
-impl Mark {
+impl Fact {
     /// A fact without fields; enough for coverage.
     pub fn new(kind: &'static str) -> Self {
-        Mark { kind: Cow::Borrowed(kind), facts: Vec::new() }
+        Fact { kind: Cow::Borrowed(kind), fields: Vec::new() }
     }
 
     /// Adds a field.
     #[inline]
     pub fn with(mut self, name: &'static str, value: impl Into<Value>) -> Self {
-        self.facts.push((Cow::Borrowed(name), value.into()));
+        self.fields.push((Cow::Borrowed(name), value.into()));
         self
     }
 
@@ -86,7 +87,7 @@ impl Mark {
     /// The field with that name.
     #[inline]
     pub fn get(&self, name: &str) -> Option<&Value> {
-        self.facts.iter().find(|(key, _)| key == name).map(|(_, value)| value)
+        self.fields.iter().find(|(key, _)| key == name).map(|(_, value)| value)
     }
 
     /// The field with that name, if it is a number.
@@ -183,13 +184,13 @@ pub struct Observed {
     /// The event whose handler made it, to find it in the trace; 0 if unknown.
     pub event: u64,
     /// The fact itself.
-    pub mark: Mark,
+    pub mark: Fact,
 }
 
-impl fmt::Display for Mark {
+impl fmt::Display for Fact {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(&self.kind)?;
-        for (name, value) in &self.facts {
+        for (name, value) in &self.fields {
             write!(f, " {name}={value}")?;
         }
         Ok(())
@@ -252,6 +253,6 @@ impl<T: Into<Value>> FromIterator<T> for Value {
 #[macro_export]
 macro_rules! mark {
     ($kind:literal $(, $name:ident = $value:expr)* $(,)?) => {
-        $crate::Mark { kind: $kind.into(), facts: vec![$((stringify!($name).into(), $crate::Value::from($value))),*] }
+        $crate::Fact { kind: $kind.into(), fields: vec![$((stringify!($name).into(), $crate::Value::from($value))),*] }
     };
 }

@@ -5,36 +5,36 @@ use std::collections::VecDeque;
 
 /// Facts in the order of their times.
 #[derive(Clone, Debug, Default)]
-pub struct Marks(VecDeque<Observed>);
+pub struct Facts(VecDeque<Observed>);
 
-impl Marks {
+impl Facts {
     /// Inserts a fact in the order of time, after others of the same time.
-    pub fn add(&mut self, mark: Observed) {
-        let later = self.0.iter().rev().take_while(|other| other.at > mark.at).count();
-        if later == 0 { self.0.push_back(mark) } else { self.0.insert(self.0.len() - later, mark) }
+    pub fn add(&mut self, fact: Observed) {
+        let later = self.0.iter().rev().take_while(|other| other.at > fact.at).count();
+        if later == 0 { self.0.push_back(fact) } else { self.0.insert(self.0.len() - later, fact) }
     }
 
     /// Moves out all facts up to `now`. Nothing can undo them any more.
     pub fn take(&mut self, now: u64, into: &mut Vec<Observed>) {
-        let certain = self.0.partition_point(|mark| mark.at.0 <= now);
+        let certain = self.0.partition_point(|fact| fact.at.0 <= now);
         into.extend(self.0.drain(..certain));
     }
 
     /// Whether `process` has a fact that is later than `now`.
     pub fn awaits(&self, process: ProcessId, now: u64) -> bool {
-        self.0.iter().any(|mark| mark.process == process && mark.at.0 > now)
+        self.0.iter().any(|fact| fact.process == process && fact.at.0 > now)
     }
 
     /// Removes the facts of `process` that are later than `now`.
     pub fn cut(&mut self, process: ProcessId, now: u64) {
-        self.0.retain(|mark| mark.process != process || mark.at.0 <= now);
+        self.0.retain(|fact| fact.process != process || fact.at.0 <= now);
     }
 
     /// Changes the times of the facts of `process` that are later than `now`.
     pub fn shift(&mut self, process: ProcessId, now: u64, moved: impl Fn(u64) -> u64) {
-        for mark in self.0.iter_mut().filter(|mark| mark.process == process && mark.at.0 > now) {
-            mark.at = Time(moved(mark.at.0));
+        for fact in self.0.iter_mut().filter(|fact| fact.process == process && fact.at.0 > now) {
+            fact.at = Time(moved(fact.at.0));
         }
-        self.0.make_contiguous().sort_by_key(|mark| mark.at);
+        self.0.make_contiguous().sort_by_key(|fact| fact.at);
     }
 }

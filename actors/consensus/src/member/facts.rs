@@ -3,7 +3,7 @@
 use crate::raft::{Entry, Payload};
 use crate::rcs::Store;
 use crate::rcs::store::digest;
-use contract::{Mark, mark};
+use contract::{Fact, mark};
 
 /// A digest of an entry, for comparing replicas.
 pub(super) fn entry_digest(entry: &Entry) -> u64 {
@@ -15,9 +15,9 @@ pub(super) fn entry_digest(entry: &Entry) -> u64 {
 }
 
 /// An operation's linearization point. A compaction forgets which revision deleted a key, so the oracle looks that up.
-pub(super) fn linearization_point(op: u64, key: &[u8], version: u64, store: &Store) -> Mark {
-    let mark = mark!("apply", op = op, key = text(key), version = version);
-    if version == 0 && store.compacted() > 0 { mark.with("absent_at", store.revision()) } else { mark }
+pub(super) fn linearization_point(op: u64, key: &[u8], version: u64, store: &Store) -> Fact {
+    let fact = mark!("apply", op = op, key = text(key), version = version);
+    if version == 0 && store.compacted() > 0 { fact.with("absent_at", store.revision()) } else { fact }
 }
 
 /// A key as text, for oracles and people.
