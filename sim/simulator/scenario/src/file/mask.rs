@@ -1,6 +1,7 @@
 //! Keeps a scenario's secrets out of verdicts, stories and logs, which users upload and publish.
 
 use serde_json::Value;
+use std::borrow::Cow;
 
 const HIDDEN: &str = "***";
 /// Reports put this where they have cut a text.
@@ -57,6 +58,18 @@ impl Mask {
             }
         }
         pieces.join(CUT)
+    }
+
+    /// Like [`Mask::applied_to`], for bytes that need not be text.
+    pub fn applied_to_bytes<'a>(&self, bytes: &'a [u8]) -> Cow<'a, [u8]> {
+        self.forms.iter().fold(Cow::Borrowed(bytes), |bytes, form| {
+            let (mut hidden, mut rest) = (Vec::new(), &*bytes);
+            while let Some(at) = rest.windows(form.len()).position(|window| window == form.as_bytes()) {
+                hidden.extend([&rest[..at], HIDDEN.as_bytes()].concat());
+                rest = &rest[at + form.len()..];
+            }
+            if hidden.is_empty() { bytes } else { Cow::Owned([&hidden, rest].concat()) }
+        })
     }
 
     /// For a summary of `source`, which leaves out numbers and brackets, and so may keep only the beginning of a secret.
