@@ -33,9 +33,6 @@
 #[cfg(feature = "files")]
 #[doc(inline)]
 pub use component::shared;
-#[cfg(feature = "hosted")]
-#[doc(inline)]
-pub use hosted;
 #[doc(inline)]
 pub use kit::guest;
 #[cfg(feature = "real")]
@@ -44,6 +41,8 @@ pub use stormproof_node::node;
 #[doc(inline)]
 pub use stormproof_node::{actor, contract, metrics, oracle, storage, supervision, workload};
 
+#[cfg(feature = "hosted")]
+pub mod hosted;
 // Only for the program with the shipped systems, which adds its engines to real runs.
 #[cfg(feature = "real")]
 #[doc(hidden)]

@@ -49,8 +49,8 @@ const LAYERS: &[Layer] = &[
     },
     Layer {
         folder: "sim/simulator/hosted",
-        may_know: &["component", "contract", "kernel", "oracles", "probe", "runner", "scenario"],
-        tests_may_know: &["explain", "search"],
+        may_know: &["component", "contract", "kernel", "oracles", "probe", "scenario"],
+        tests_may_know: &["explain", "facade", "runner", "search"],
         real: true,
     },
     Layer { folder: "sim/tools/textio", may_know: &[], tests_may_know: &[], real: true },
@@ -99,6 +99,7 @@ const LAYERS: &[Layer] = &[
             "log",
             "oracles",
             "runner",
+            "scenario",
             "sources",
             "stormproof-node",
             "textio",
@@ -165,6 +166,8 @@ const FURTHER_EDGES: &[&str] = &[
     "names -> consensus",
     "outbound -> edge-protocol",
     "rls -> consensus",
+    // Only for the example in the documentation of its module `hosted`.
+    "sim -> tokio",
     "territory -> consensus",
     "territory -> dss",
     "territory -> rls",

@@ -27,7 +27,7 @@ pub fn client<F: Main<K>, K>(name: &'static str, about: &'static str, main: F) -
 }
 
 /// Adds executables to a registry, and makes `delivery` one of the oracles that run unless a scenario names some.
-pub fn with_executables(mut registry: runner::Registry) -> runner::Registry {
+pub fn with_executables(mut registry: scenario::Registry) -> scenario::Registry {
     registry.roles.push(executable());
     registry.oracles.push(component::oracle::<oracles::delivery::Delivery>());
     registry
@@ -35,7 +35,7 @@ pub fn with_executables(mut registry: runner::Registry) -> runner::Registry {
 
 /// Lets scenario files run executables of this machine: any role whose `[program.ROLE]` has a `path`.
 ///
-/// Add it to the roles of your registry. [`Sim`](crate::Sim) and the installed `stormproof` have it already.
+/// Add it to the roles of your registry. `Sim` and the installed `stormproof` have it already.
 pub fn executable() -> Role {
     Role {
         name: scenario::file::executable::ROLE,

@@ -15,6 +15,6 @@ fn processes_with_mimalloc_crash_and_restart() {
         }
         Ok(())
     }
-    let sim = hosted::Sim::new().server("server", || churn(usize::MAX)).client("client", || churn(10));
+    let sim = facade::hosted::Sim::new().server("server", || churn(usize::MAX)).client("client", || churn(10));
     sim.faults([kernel::FaultKind::ProcessCrash]).seeds(0..20).run();
 }

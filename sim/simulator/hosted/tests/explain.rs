@@ -10,7 +10,7 @@ use contract::Observed;
 use explain::locate::tracee;
 use explain::locate::tracee::Variant;
 use explain::{Report, Tracee, story};
-use hosted::Sim;
+use facade::hosted::Sim;
 use scenario::{Drawn, Registry, Scenario, run};
 use std::cell::LazyCell;
 use std::collections::BTreeSet;

@@ -1,4 +1,4 @@
-//! Tests a storage engine for crash safety. Implement [`Store`] for it, and pass that to [`Sim::store`](crate::Sim::store).
+//! Tests a storage engine for crash safety. Implement [`Store`] for it, and pass that to `Sim::store`.
 //!
 //! One thread commits random batches, abandons some, and reopens the store now and then. After each start it reads every
 //! key, and [`Commits`] checks that against what was acknowledged. Unless `mix` is 0, it also syncs, scans, checks, copies

@@ -1,6 +1,6 @@
 //! The first test of the book's chapter, which quotes it.
 
-use hosted::Sim;
+use facade::hosted::Sim;
 use kernel::FaultKind;
 use std::time::Duration;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};

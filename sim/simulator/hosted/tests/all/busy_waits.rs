@@ -1,7 +1,7 @@
 //! A loop that counts while it waits lets other threads run, at a point that real time does not decide.
 
 use crate::harness::{alone, ended, failure, said, say};
-use hosted::Sim;
+use facade::hosted::Sim;
 use hosted::limit_slices;
 use runner::{Exit, Scenario};
 use std::hint::black_box;

@@ -69,7 +69,7 @@ pub fn compare(test: &str, program: Program, function: impl Fn() + Copy + 'stati
     }
     let linux = observe(program, tempfile::tempdir_in(env!("CARGO_TARGET_TMPDIR")).unwrap().path());
     assert!(!linux.is_empty(), "the program observes something");
-    let check = |backend: &str, sim: &hosted::Sim, seed: u64| {
+    let check = |backend: &str, sim: &facade::hosted::Sim, seed: u64| {
         let simulated = said(sim, seed);
         for (simulated, linux) in simulated.iter().zip(&linux) {
             assert_eq!(simulated, linux, "left: {backend} with seed {seed}; right: Linux");

@@ -1,7 +1,7 @@
 //! What the simulated disk does to a program: crashes, power losses and faults, and where it differs from Linux.
 
 use crate::harness::{alone, ended, said, say};
-use hosted::Sim;
+use facade::hosted::Sim;
 use rustix::fs::{Mode, OFlags};
 use std::collections::BTreeSet;
 use std::ffi::OsStr;

@@ -205,7 +205,7 @@ fn so_does_one_that_prints_without_end() {
 fn a_test_needs_no_server_and_may_expect_a_panic() {
     let program = || say(std::thread::spawn(|| panic!("planned")).join().is_err());
     for expect in ["[expect] # why\npanic = \"planned\"\n[swarm]\nknobs = false", "expect.panic = \"planned\""] {
-        let sim = hosted::Sim::new().nodes(1, hosted::client("program", "panics", program)).with(expect);
+        let sim = facade::hosted::Sim::new().nodes(1, hosted::client("program", "panics", program)).with(expect);
         assert_eq!(said(&sim, 0), ["true"]);
     }
 }

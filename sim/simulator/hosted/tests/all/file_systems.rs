@@ -2,7 +2,7 @@
 
 use crate::disk::{has_restarted, struck, sync};
 use crate::harness::{alone, said, say};
-use hosted::Sim;
+use facade::hosted::Sim;
 use scenario::Scenario;
 use scenario::engine::Engine;
 use scenario::run::Keep;

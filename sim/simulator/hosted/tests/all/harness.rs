@@ -1,7 +1,7 @@
 //! Runs single seeds of a test, and collects what its programs say.
 
 use contract::{Fact, mark};
-use hosted::Sim;
+use facade::hosted::Sim;
 use scenario::Scenario;
 use scenario::engine::{End, Ended};
 

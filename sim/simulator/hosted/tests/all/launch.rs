@@ -1,7 +1,7 @@
 //! Arguments, variables, files and the date of a program, and the reports about one that gets nowhere.
 
 use crate::harness::{alone, ended, failure, said, say};
-use hosted::Sim;
+use facade::hosted::Sim;
 use scenario::Scenario;
 use scenario::run::Keep;
 use search::shrink;

@@ -3,7 +3,7 @@
 #![allow(unsafe_code, reason = "only the C library has `setrlimit` and `sysconf`")]
 
 use crate::harness::{alone, ended, said, say};
-use hosted::Sim;
+use facade::hosted::Sim;
 use std::fs::{self, File};
 use std::io::{Read, Write};
 use std::net::{TcpListener, TcpStream, UdpSocket};

@@ -9,7 +9,7 @@ use contract::plan::Role;
 use contract::timer::Alarm;
 use contract::{Duration, Fact, Halt, Host, NodeId, Open, Payload, Pid, ProcessId, Time, Wall, mark};
 use explain::{Report, Story};
-use hosted::Sim;
+use facade::hosted::Sim;
 use scenario::Scenario;
 use search::shrink;
 use std::collections::BTreeSet;

@@ -4,7 +4,7 @@
 
 use crate::conformance::{Notes, conform};
 use crate::harness::{alone, failure, said, say};
-use hosted::Sim;
+use facade::hosted::Sim;
 use libc::{MAP_PRIVATE, MAP_SHARED};
 use std::collections::BTreeSet;
 use std::fs::{self, File};

@@ -2,7 +2,7 @@
 
 use crate::executables::linux::client;
 use crate::harness::{said, say};
-use hosted::Sim;
+use facade::hosted::Sim;
 use std::collections::BTreeSet;
 use std::net::ToSocketAddrs;
 use std::thread::sleep;

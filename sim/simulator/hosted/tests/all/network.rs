@@ -2,7 +2,7 @@
 
 use crate::harness::{alone, ended, failure, said, say};
 use crate::sockets::pattern;
-use hosted::Sim;
+use facade::hosted::Sim;
 use scenario::engine::End;
 use socket2::{Domain, SockRef, Socket, TcpKeepalive, Type};
 use std::collections::BTreeSet;

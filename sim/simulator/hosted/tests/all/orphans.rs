@@ -4,7 +4,7 @@ use crate::conformance::{Notes, conform};
 use crate::disk::has_restarted;
 use crate::harness::{said, say};
 use crate::sockets::pattern;
-use hosted::Sim;
+use facade::hosted::Sim;
 use socket2::SockRef;
 use std::collections::BTreeSet;
 use std::fs::{self, File};

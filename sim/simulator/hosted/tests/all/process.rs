@@ -1,7 +1,7 @@
 //! What one process has: statics, threads, clocks and random numbers.
 
 use crate::harness::{alone, ended, said, say};
-use hosted::Sim;
+use facade::hosted::Sim;
 use kernel::FaultKind;
 use scenario::engine::End;
 use std::collections::{BTreeSet, HashSet};

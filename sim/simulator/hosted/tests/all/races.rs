@@ -1,7 +1,7 @@
 //! Threads switch between system calls too.
 
 use crate::harness::{alone, ended, said, say};
-use hosted::Sim;
+use facade::hosted::Sim;
 use scenario::engine::End;
 use std::sync::Mutex;
 use std::sync::atomic::Ordering::{Relaxed, SeqCst};

@@ -3,7 +3,7 @@
 #![allow(unsafe_code, reason = "the programs look at what safe code cannot")]
 
 use crate::harness::{alone, said, say};
-use hosted::Sim;
+use facade::hosted::Sim;
 use std::arch::x86_64::{__cpuid, __rdtscp, _rdrand64_step, _rdtsc};
 use std::collections::BTreeSet;
 use std::hash::{DefaultHasher, Hash, Hasher};

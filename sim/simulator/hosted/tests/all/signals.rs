@@ -4,7 +4,7 @@
 
 use crate::conformance::{Notes, conform};
 use crate::harness::{alone, said, say};
-use hosted::Sim;
+use facade::hosted::Sim;
 use std::collections::BTreeSet;
 use std::io::{Read, Write};
 use std::path::Path;

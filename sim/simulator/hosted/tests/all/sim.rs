@@ -1,7 +1,7 @@
 //! What a test with `Sim` checks, and what it can be told.
 
 use crate::harness::{alone, ended, failure, said, say};
-use hosted::{Sim, report};
+use facade::hosted::{Sim, report};
 use kernel::FaultKind;
 use oracles::delivery::Fact;
 use scenario::Scenario;

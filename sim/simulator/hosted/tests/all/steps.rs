@@ -2,7 +2,7 @@
 
 use crate::harness::{alone, ended, said, say};
 use explain::{Report, Story};
-use hosted::{Sim, choose, steps};
+use facade::hosted::{Sim, choose, steps};
 use runner::{Registry, Scenario};
 use scenario::run::Keep;
 use search::shrink;

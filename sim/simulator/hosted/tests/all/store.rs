@@ -1,7 +1,7 @@
 //! The test for storage engines passes a sound store, and finds each mistake in it.
 
+use facade::hosted::{Result, Sim};
 use hosted::store::{Batch, Pair, Store, Survives, setting, tag};
-use hosted::{Result, Sim};
 use kernel::FaultKind;
 use scenario::{Scenario, run};
 use std::collections::BTreeMap;

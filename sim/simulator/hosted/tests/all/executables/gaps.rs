@@ -3,7 +3,7 @@
 use super::linux::client;
 use super::tools::Project;
 use crate::harness::{ended, failure, said};
-use hosted::Sim;
+use facade::hosted::Sim;
 use runner::Exit;
 use scenario::engine::End;
 use serde_json::{Value, json};

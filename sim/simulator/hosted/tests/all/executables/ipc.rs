@@ -2,7 +2,7 @@
 
 use super::linux::passes_here_and_on_linux;
 use crate::harness::said;
-use hosted::Sim;
+use facade::hosted::Sim;
 use std::path::PathBuf;
 use std::sync::LazyLock;
 

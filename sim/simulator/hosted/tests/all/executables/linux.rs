@@ -1,7 +1,7 @@
 //! What an executable can do, and where that ends.
 
 use crate::harness::{ended, failure, said};
-use hosted::Sim;
+use facade::hosted::Sim;
 use scenario::Scenario;
 use scenario::engine::End;
 use serde_json::json;

@@ -1,7 +1,7 @@
 //! Which processes of a node get `SIGTERM` at a planned stop.
 
 use crate::harness::said;
-use hosted::Sim;
+use facade::hosted::Sim;
 use std::sync::LazyLock;
 
 static SERVER: LazyLock<Vec<u8>> = LazyLock::new(|| std::fs::read(super::build("stops", &[])).unwrap());

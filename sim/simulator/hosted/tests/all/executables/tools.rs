@@ -1,7 +1,7 @@
 //! The commands of the simulator, on a small store and its client.
 
 use crate::harness::{said, say};
-use hosted::Sim;
+use facade::hosted::Sim;
 use runner::{Console, Exit, Registry};
 use serde_json::json;
 use std::fs;

@@ -1,11 +1,11 @@
 //! A test in Rust alone. It writes the scenario, so a failure is shrunk and explained like any other.
 
-use crate::role::{Main, client, executable, system};
-use crate::store::{self, Store};
 use component::oracle::OracleKind;
 use component::{Oracle, oracle};
 use contract::plan::{Role, RoleKind};
 use contract::program::ProgramSpec;
+use hosted::store::{self, Store};
+use hosted::{Main, client, executable, system};
 use kernel::{FaultKind, FaultVariant};
 use runner::Registry;
 use runner::test::Test;
@@ -51,24 +51,24 @@ impl Sim {
 
     /// Adds a node that runs `main`, also after each crash. Others reach it as `name`.
     ///
-    /// Its result is [`Result`](crate::Result), so that `?` works in an `async` block. For any other, use [`Sim::servers`].
+    /// Its result is [`Result`](hosted::Result), so that `?` works in an `async` block. For any other, use [`Sim::servers`].
     pub fn server<F, R>(self, name: &'static str, main: F) -> Sim
     where
         F: Fn() -> R + Copy + 'static,
-        R: Future<Output = crate::Result>,
+        R: Future<Output = hosted::Result>,
     {
-        self.nodes(1, system::<F, crate::role::Async<()>>(name, "a server", main))
+        self.nodes(1, system(name, "a server", main))
     }
 
     /// Adds a node that runs `main` once. Crashes and disk faults spare it.
     ///
-    /// For a function with another result than [`Result`](crate::Result), use [`Sim::clients`].
+    /// For a function with another result than [`Result`](hosted::Result), use [`Sim::clients`].
     pub fn client<F, R>(self, name: &'static str, main: F) -> Sim
     where
         F: Fn() -> R + Copy + 'static,
-        R: Future<Output = crate::Result>,
+        R: Future<Output = hosted::Result>,
     {
-        self.nodes(1, client::<F, crate::role::Async<()>>(name, "a client", main))
+        self.nodes(1, client(name, "a client", main))
     }
 
     /// Adds `count` nodes that run `main`, named `name-0`, `name-1` and so on. It may be any [`Main`].
