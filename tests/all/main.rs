@@ -13,7 +13,6 @@ mod story;
 mod story_subject;
 mod sweeps;
 mod tempo;
-mod tidy;
 
 /// As in the program: simulated runs allocate a lot.
 #[global_allocator]

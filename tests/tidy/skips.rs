@@ -6,7 +6,7 @@ use super::tree::{self, TextFile};
 
 /// Lines of tests that print a skip, which the harness hides, or that look for the public data themselves.
 fn hidden_skips(files: &[TextFile]) -> Vec<String> {
-    let is_exempt = |file: &&TextFile| file.under("tests/skip/") || file.under("tests/all/tidy/skips.rs");
+    let is_exempt = |file: &&TextFile| file.under("tests/skip/") || file.under("tests/tidy/skips.rs");
     let mut complaints = Vec::new();
     for file in files.iter().filter(|file| file.is_test() && !is_exempt(file)) {
         let code = &Source::read(&file.text).code;

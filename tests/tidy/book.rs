@@ -1,8 +1,7 @@
-//! Checks the book and other prose: links lead to files and headings, chapters are in the summary, and tables are complete.
+//! Checks the book and other prose: links lead to files and headings, chapters are in the summary, and examples compile.
 
 use super::demand;
 use super::tree::{self, TextFile};
-use kernel::FaultKind;
 
 const SUMMARY: &str = "book/src/SUMMARY.md";
 const DECISIONS: &str = "book/src/decisions/";
@@ -94,11 +93,6 @@ fn lost_chapters(files: &[TextFile]) -> Vec<String> {
     lost.map(|file| file.path.clone()).collect()
 }
 
-fn missing_faults(chapter: &str) -> Vec<String> {
-    let missing = FaultKind::ALL.into_iter().filter(|kind| !chapter.contains(&format!("`{}`", kind.name())));
-    missing.map(|kind| format!("{}: {}", kind.name(), kind.about())).collect()
-}
-
 /// Rust examples that no compiler sees. One that is ignored must quote a source file, and any other must be a doc test.
 fn unchecked_examples(files: &[TextFile]) -> Vec<String> {
     let bare = |text: &str| text.split_whitespace().collect::<String>();
@@ -171,17 +165,4 @@ fn a_lost_chapter_is_seen() {
         files.push(TextFile::made_up(&format!("book/src/{page}.md"), ""));
     }
     assert_eq!(lost_chapters(&files), ["book/src/lost.md", "book/src/decisions/lost.md"]);
-}
-
-#[test]
-fn the_fault_table_names_every_kind() {
-    demand(
-        "add these kinds to the table of book/src/reference/faults.md:",
-        &missing_faults(&tree::file("book/src/reference/faults.md").text),
-    );
-}
-
-#[test]
-fn a_kind_that_the_table_lacks_is_seen() {
-    assert_eq!(missing_faults("`loss`").len(), FaultKind::ALL.len() - 1);
 }

@@ -1,4 +1,4 @@
-//! Lints for the whole source tree, run as an ordinary test: `cargo test -p stormproof-tests tidy::`.
+//! Lints for the whole source tree, run as an ordinary test: `cargo test -p stormproof-tidy`.
 //!
 //! Each rule is a function from files to complaints, so that a test can show it a made-up file that it must reject.
 //! Each message says how to fix the problem.

@@ -20,7 +20,10 @@ impl TextFile {
 
     /// Whether the file holds only tests.
     pub fn is_test(&self) -> bool {
-        self.under("tests/all/") || self.path.contains("/tests/") || self.path.ends_with("tests.rs")
+        self.under("tests/all/")
+            || self.under("tests/tidy/")
+            || self.path.contains("/tests/")
+            || self.path.ends_with("tests.rs")
     }
 
     /// Whether the file is in the folder, or has that path itself.
@@ -40,8 +43,9 @@ const TEXT_NAMES: [&str; 4] = ["Makefile", "run", "LICENSE", ".gitignore"];
 
 /// The repository's top folder.
 pub fn top() -> PathBuf {
-    let tests = Path::new(env!("CARGO_MANIFEST_DIR"));
-    tests.parent().expect("the tests crate stands in a folder of the repository").to_owned()
+    // Cargo reuses this program in a checkout that was moved, or that shares a target folder.
+    let package = PathBuf::from(std::env::var_os("CARGO_MANIFEST_DIR").unwrap_or(env!("CARGO_MANIFEST_DIR").into()));
+    package.ancestors().nth(2).expect("this package is in tests/tidy").to_owned()
 }
 
 /// All text files, ordered by path.
