@@ -14,7 +14,10 @@ type Files = BTreeMap<String, String>;
 fn main() -> Result<(), Box<dyn Error>> {
     let out = PathBuf::from(env::var("OUT_DIR")?);
     sources::embed_commit("scenarios");
-    if env::var("PROFILE")? == "release" && env::var("TARGET")?.ends_with("-linux-gnu") {
+    let profile = env::var("PROFILE")?;
+    // For the test of `--version`.
+    println!("cargo::rustc-env=PROGRAM_PROFILE={profile}");
+    if profile == "release" && env::var("TARGET")?.ends_with("-linux-gnu") {
         // Uncompressed, the line tables would be half of the program.
         println!("cargo::rustc-link-arg-bins=-Wl,--compress-debug-sections=zlib");
     }

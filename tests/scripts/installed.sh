@@ -9,6 +9,7 @@ mkdir -p "${1:?name a target folder}"
 CARGO_TARGET_DIR=$(cd "$1" && pwd)
 shift
 [ $# -gt 0 ] || set -- packages git
+commit=$(git -C "$top" rev-parse HEAD | cut -c 1-8)
 work=$(mktemp -d)
 trap 'rm -rf "$work"' EXIT
 
@@ -58,7 +59,7 @@ use_the_simulator() (
     PATH=$work/root/bin:$PATH
     expect 0 '0 existed already' stormproof examples "$work"
     cd "$work/programs/redis"
-    expect 0 'simulator only' stormproof --version
+    expect 0 "($commit), simulator only" stormproof --version
     expect 0 'complete -F' stormproof completions bash
     expect 1 durability/ stormproof sweep redis.toml --seeds 0..10 --shrink-time 0 --out results
     seed=$(grep -m 1 '"verdict":"violated"' results/results.jsonl | grep -o '"seed":[0-9]*' | cut -d : -f 2)
@@ -77,6 +78,7 @@ use_the_whole_program() (
     local bug=scenarios/negative/p01_teardown_unlink.toml
     PATH=$work/root/bin:$PATH
     mkdir "$work/empty" && cd "$work/empty"
+    expect 0 "($commit)" stormproof --version
     expect 2 'stormproof examples' stormproof sweep "$bug"
     expect 0 '0 existed already' stormproof examples
     expect 0 ': ok' stormproof check scenarios/fast scenarios/negative scenarios/regress scenarios/slow

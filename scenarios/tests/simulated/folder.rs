@@ -38,9 +38,10 @@ fn every_file_is_read_and_its_plan_is_built() {
 }
 
 #[test]
-fn the_version_names_the_commit() {
+fn the_version_names_the_commit_of_a_release_build() {
     let head = Command::new("git").current_dir(root()).args(["--git-dir=.git", "rev-parse", "HEAD"]).output();
     let commit = match &head {
+        _ if env!("PROGRAM_PROFILE") != "release" => "development build",
         Ok(head) if head.status.success() => str::from_utf8(&head.stdout[..8]).unwrap(),
         _ => "unknown commit",
     };

@@ -3,11 +3,17 @@
 use crate::Framework;
 use std::path::Path;
 use std::process::Command;
-use std::{fs, io};
+use std::{env, fs, io};
 
 /// Sets `STORMPROOF_COMMIT` for the crate that is being built. `folder` is its folder in the repository.
+///
+/// Only profiles that inherit from `release` get the commit. Otherwise each commit would recompile the tests.
 pub fn embed_commit(folder: &str) {
-    println!("cargo::rustc-env=STORMPROOF_COMMIT={}", commit(folder).as_deref().unwrap_or("unknown commit"));
+    let name = match env::var("PROFILE").as_deref() {
+        Ok("release") => commit(folder).unwrap_or_else(|| "unknown commit".to_owned()),
+        _ => "development build".to_owned(),
+    };
+    println!("cargo::rustc-env=STORMPROOF_COMMIT={name}");
 }
 
 /// Packs the framework around `package` into `framework.toml` in `out`, for `stormproof new`. If the framework is not
