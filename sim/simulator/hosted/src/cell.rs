@@ -254,8 +254,7 @@ fn ended(end: End, os: &Os, host: &mut dyn Host) -> Result<(), Halt> {
         (End::Succeeded, RoleKind::Workload) => host.mark(Fact::new("workload.done")),
         (End::Failed(why), RoleKind::System) => return halt(why, os, host),
         (End::Failed(why), RoleKind::Workload) => {
-            let caught =
-                Caught { message: format!("a client failed: {why}"), place: os.setup.role.to_owned(), caller: None };
+            let caught = Caught::new(format!("a client failed: {why}"), os.setup.role.to_owned());
             return ended(End::Unwound(Interruption::Failed(Blame::Program).payload(caught)), os, host);
         }
     }

@@ -12,8 +12,9 @@ use contract::program::{
     Application, Checkpoints, Container, Contents, InitialFiles, Main, ProgramSpec, Start, directories_above,
 };
 use contract::{DiskError, Halt, Host, Open, ProcessId};
+use scenario::application::shell::plain_words;
 use scenario::template::{self, Node};
-use scenario::{PROJECT, SHELL, Surroundings, plain_words, resolve_in};
+use scenario::{PROJECT, SHELL, Surroundings, resolve_in};
 use std::collections::{BTreeMap, BTreeSet};
 use std::ffi::CString;
 use std::sync::Arc;

@@ -82,7 +82,7 @@ pub use limits::HostLimits;
 pub use note::{Note, describe_notice};
 pub use origin::{Finder, Origin};
 pub use peek::{Clocks, Transit, Unsynced};
-pub use points::{PointCoverage, SEEDS_A_ROUND, SHARES};
+pub use points::{PointCoverage, SEEDS_A_ROUND, SHARES, ids_in};
 pub use servers::DiskTemplates;
 pub use settings::{DiskSettings, NetworkSettings, Settings, Span};
 pub use steps::Step;

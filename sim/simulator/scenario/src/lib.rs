@@ -20,6 +20,7 @@
 //! Two ways of searching stand here, not in `search`, because types of this crate name them: a scenario's strategy
 //! ([`explore`]) and the registry's file protocols ([`exhaust`]).
 
+pub mod application;
 pub mod draw;
 pub mod engine;
 pub mod exhaust;
@@ -39,8 +40,8 @@ pub mod registry;
 pub mod run;
 pub mod units;
 pub mod verdict;
-pub mod wire;
 
+pub use application::handovers::Handover;
 pub use draw::liveness;
 pub use draw::setup::Drawn;
 pub use engine::stalls;
@@ -49,7 +50,6 @@ pub use failure::exit::Exit;
 pub use failure::panics::{Interruption, Unwound};
 pub use failure::undecided::how_to_decide;
 pub use failure::{exit, foreign, panics, places};
-pub use file::container::plain_words;
 pub use file::mask::Mask;
 pub use file::model::{FaultEntry, NodeGroup, check_checkpoint_setting, checkpoint_store};
 pub use file::{Scenario, diagnostic, schema, stamp};
@@ -57,7 +57,7 @@ pub use judge::tested::Tested;
 pub use judge::{CHECKED, Judge, work};
 pub use preparation::cache::fuzz_setup_cache;
 pub use programs::child_time::ChildTime;
-pub use programs::handovers::Handover;
+pub use programs::excerpts::{Head, Tail};
 pub use programs::host_inputs::{Aspect, HostInput, hash_file, note_unrecorded_input};
 pub use programs::installation::SHELL;
 pub use programs::node_logs::{NodeLog, is_output_shown};

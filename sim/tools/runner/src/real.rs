@@ -132,11 +132,9 @@ pub(crate) fn verdict(scenario: &Scenario, seed: u64, judge: &mut Judge, report:
     }
     let end = match (judge.violation(), report.panics.first()) {
         (Some(_), _) => End::Violated,
-        (None, Some((process, words))) => End::Panicked(Caught {
-            message: format!("{process}: {words}"),
-            place: "a real process".to_owned(),
-            caller: None,
-        }),
+        (None, Some((process, words))) => {
+            End::Panicked(Caught::new(format!("{process}: {words}"), "a real process".to_owned()))
+        }
         (None, None) if report.converged => End::Converged,
         (None, None) => End::NotConverged,
     };

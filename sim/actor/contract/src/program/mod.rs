@@ -29,6 +29,8 @@ pub struct ProgramSpec {
     pub files: BTreeMap<String, Contents>,
     /// What the nodes run, if that is no function of this program.
     pub executable: Option<Arc<Executable>>,
+    /// The texts that reports must hide, longest first. Only the programs of a plan have them.
+    pub secrets: Vec<String>,
 }
 
 /// What the nodes of a role run. Relative paths count from the current folder.

@@ -1,7 +1,6 @@
 //! How a program ends: by itself, or with a panic, a crash, a refused call, a deadlock or an endless loop.
 
 use super::call::{Refusal, Reply, Stop, Wait};
-use super::error_lines::{cause_shape, error_lines, error_shape};
 use super::process::Exit;
 use super::threads::ThreadId;
 use super::{Next, Os, SPIN_LIMIT};
@@ -11,6 +10,7 @@ use crate::outside::HISTORY_MAX;
 use contract::plan::RoleKind;
 use contract::report::{self, ProcessEvent, Waiter};
 use kernel::Origin;
+use scenario::application::traceback::{cause_shape, error_lines, error_shape};
 use scenario::panics::Caught;
 use scenario::places::{self, Place, Symbols};
 use scenario::{Blame, ErrorExit, Interruption, NodeLog, is_output_shown};
@@ -109,12 +109,12 @@ impl Os {
                 format!("a library in {}", self.threads.name(self.threads.current))
             }
         });
-        self.fail(blame, Caught { message, place, caller: None });
+        self.fail(blame, Caught::new(message, place));
     }
 
     /// Blames a limit. It names no line, because real time has decided where the thread was stopped.
     pub fn fail_in_program(&mut self, message: String) {
-        self.fail(Blame::Limit, Caught { message, place: self.setup.command().path, caller: None });
+        self.fail(Blame::Limit, Caught::new(message, self.setup.command().path));
     }
 
     #[cold]
@@ -144,7 +144,7 @@ impl Os {
                 let caller = if places::is_own(file.as_ref()) { None } else { caller() };
                 self.fail(
                     Blame::Program,
-                    Caught { message: message.to_string_lossy()?, place: portable(&place).to_owned(), caller },
+                    Caught { caller, ..Caught::new(message.to_string_lossy()?, portable(&place).to_owned()) },
                 );
             }
             EndCall::Unwind if self.failure.expected > 0 => {
@@ -363,9 +363,6 @@ impl Os {
         }
         let waits: Vec<String> = self.failure.waits.iter().map(ToString::to_string).collect();
         let message = format!("deadlock: every thread waits for another one\n{}", waits.join("\n"));
-        self.fail(
-            Blame::Program,
-            Caught { message, place: place.unwrap_or_else(|| "a library".to_owned()), caller: None },
-        );
+        self.fail(Blame::Program, Caught::new(message, place.unwrap_or_else(|| "a library".to_owned())));
     }
 }

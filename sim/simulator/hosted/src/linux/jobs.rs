@@ -3,7 +3,6 @@
 //! A node has one job at a time. Its processes are unrelated to the node's own program, and end with its shell.
 //! A server that takes steps keeps a bookmark, so that it goes on with the same step after a crash.
 
-use super::error_lines::{error_lines, error_shape};
 use super::health::Checks;
 use super::ids::Handle;
 use super::process::{Exit, State};
@@ -16,6 +15,7 @@ use contract::history::{COMPLETE, INVOKE, Outcome};
 use contract::plan::RoleKind;
 use contract::program::{Application, FIRST_STEP_ID, Main};
 use contract::{Duration, Fact, ProcessId, Time, Value};
+use scenario::application::traceback::{error_lines, error_shape};
 use scenario::template::fill_step;
 use scenario::{CHECKED, Handover, NodeLog};
 use std::collections::BTreeMap;

@@ -10,7 +10,6 @@ mod commands;
 mod credentials;
 mod descriptors;
 mod diagnostics;
-mod error_lines;
 mod error_stream;
 mod failure;
 mod files;

@@ -1,7 +1,7 @@
 //! Finds the error replies that a `step` or a `finally` got. `curl`, `redis-cli` and many scripts exit with 0 after one.
 
 use crate::shell;
-use scenario::wire::{self, Frame, Meaning};
+use scenario::application::wire::{self, Frame, Meaning};
 use std::collections::BTreeMap;
 use std::net::SocketAddr;
 
@@ -99,12 +99,12 @@ impl Replies {
 
 impl Exchange<'_> {
     fn is_done(&self) -> bool {
-        self.reply.meaning == Meaning::Done
+        matches!(self.reply.meaning, Meaning::Done | Meaning::RolledBack)
     }
 
     /// Ending a transaction that has failed is no success.
     fn has_written(&self) -> bool {
-        self.is_done() && self.request.is_some_and(|it| it.meaning == Meaning::Write) && self.reply.text != "ROLLBACK"
+        self.reply.meaning == Meaning::Done && self.request.is_some_and(|it| it.meaning == Meaning::Write)
     }
 }
 
@@ -112,7 +112,7 @@ impl Exchange<'_> {
 fn is_made_up_for(all: &[Exchange<'_>], at: usize) -> bool {
     let mut later = all[at + 1..].iter().filter(|it| it.is_done());
     let Some(request) = all[at].request else { return later.next().is_some() };
-    if later.clone().any(|it| it.request.is_some_and(|again| again.text == request.text)) {
+    if later.clone().any(|it| it.request.is_some_and(|again| again.identity == request.identity)) {
         return true;
     }
     match (request.meaning, all[at].reply.meaning) {

@@ -4,13 +4,11 @@
 //! arguments. Only the syntax tells whether the script copes with such a failure, as in `until a | b`. So each part
 //! that the script does not cope with gets a guard, which ends the whole shell.
 
-mod meaning;
-mod syntax;
 #[cfg(test)]
 mod tests;
 
+use scenario::application::shell::{Chain, Form, List, Stage, parse};
 use std::collections::BTreeSet;
-use syntax::{Chain, Form, List, Stage};
 
 /// A guard sends this signal to the command's shell, which then ends with the guard's exit code.
 pub const PART_FAILED: i32 = 64;
@@ -21,7 +19,7 @@ pub const PRELUDE: &str = "stormproof_guard() { [ $1 != \"${3-}\" ] || return 0;
 
 /// The script for `sh -c`. If the syntax is not understood, only failed lines count.
 pub fn guarded(script: &str) -> String {
-    let list = syntax::parse(script).unwrap_or_default();
+    let list = parse(script).unwrap_or_default();
     let guards = Guards::of(script, &list);
     let (mut text, mut copied) = (PRELUDE.to_owned(), 0);
     for (at, insertion) in &guards.insertions {
@@ -33,13 +31,13 @@ pub fn guarded(script: &str) -> String {
 /// Whether the script runs this program, and would neither notice nor report its failure.
 pub fn relies_on(script: &str, program: &str) -> bool {
     let name = program.rsplit('/').next().unwrap_or_default();
-    Guards::of(script, &syntax::parse(script).unwrap_or_default()).untested.contains(name)
+    Guards::of(script, &parse(script).unwrap_or_default()).untested.contains(name)
 }
 
 /// Whether the script runs `curl` and would not notice an HTTP error. It may look at output that goes to a pipe or a
 /// substitution.
 pub fn overlooks_http_errors(script: &str) -> bool {
-    Guards::of(script, &syntax::parse(script).unwrap_or_default()).overlooks_http_errors
+    Guards::of(script, &parse(script).unwrap_or_default()).overlooks_http_errors
 }
 
 /// Any text can be guarded, and loses nothing by that.

@@ -2,7 +2,7 @@
 
 #![allow(clippy::disallowed_methods, clippy::disallowed_types, reason = "a real shell is the reference")]
 
-use super::{fuzz_shell, guarded, syntax};
+use super::{fuzz_shell, guarded, parse};
 use std::process::{Command, Output};
 
 /// `down` stands for a tool whose database is down. A plain shell exits with 0 after each of these.
@@ -94,7 +94,7 @@ fn a_failed_part_fails_the_command() {
 #[test]
 fn a_failure_that_the_script_copes_with_changes_nothing() {
     for (shell, script) in shells().flat_map(|shell| IDIOMS.iter().map(move |script| (shell, script))) {
-        assert!(syntax::parse(script).is_some(), "{script}");
+        assert!(parse(script).is_some(), "{script}");
         let [plain, guarded] = [script, &*guarded(script)].map(|script| run(shell, script));
         assert_eq!((plain.status, plain.stdout), (guarded.status, guarded.stdout), "{shell}: {script}");
     }

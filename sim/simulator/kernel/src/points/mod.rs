@@ -15,6 +15,7 @@ mod trail;
 
 pub(crate) use choice::Choice;
 pub use choice::{PointCoverage, SEEDS_A_ROUND, SHARES};
+pub use text::ids_in;
 pub(crate) use trail::{Deed, Harm, Sighting, Trail};
 
 use crate::effect::Cut;
@@ -84,7 +85,7 @@ impl Steps {
 
     /// The latest step whose id is in a message.
     fn named_in(&self, message: &[u8]) -> Option<Step> {
-        let steps = text::numbers(message).filter_map(|id| Some(Step { id, nth: *self.nth_by_id.get(&id)? }));
-        steps.max_by_key(|step| step.nth)
+        let ids = ids_in(message, |id| self.nth_by_id.contains_key(&id));
+        ids.map(|id| Step { id, nth: self.nth_by_id[&id] }).max_by_key(|step| step.nth)
     }
 }

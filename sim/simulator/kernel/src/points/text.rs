@@ -10,6 +10,8 @@ const WORDS: usize = 4;
 const SHAPE_BYTES: usize = 256;
 /// Shorter words are mostly the tags and lengths of binary protocols.
 const LETTERS_LEAST: usize = 3;
+/// An id has at least this many digits, and nearly always exactly as many.
+const ID_DIGITS: usize = 7;
 
 /// What a message says, and where.
 pub(crate) struct Said {
@@ -36,15 +38,48 @@ pub(crate) fn shape(text: &[u8]) -> u64 {
     words.take(WORDS).fold(0, |hash, word| xxh3_64_with_seed(word, hash))
 }
 
-/// The decimal numbers in a text.
-pub(super) fn numbers(text: &[u8]) -> impl Iterator<Item = u64> {
-    let runs = text.split(|byte| !byte.is_ascii_digit()).filter(|digits| !digits.is_empty());
-    runs.filter_map(|digits| str::from_utf8(digits).ok()?.parse().ok())
+/// The decimal numbers in a text that are ids of steps. The digits of `%22` or `\u0022` are no part of one.
+pub fn ids_in(text: &[u8], is_id: impl Fn(u64) -> bool) -> impl Iterator<Item = u64> {
+    let id_of = move |digits: &[u8]| {
+        let number = str::from_utf8(digits).ok().filter(|text| text.len() >= ID_DIGITS)?.parse().ok()?;
+        is_id(number).then_some(number)
+    };
+    let mut rest = text;
+    std::iter::from_fn(move || {
+        loop {
+            rest = &rest[rest.iter().position(|byte| matches!(byte, b'%' | b'\\' | b'0'..=b'9'))?..];
+            rest = match rest {
+                // As in SQL's `LIKE '%7001003%'`.
+                [b'%', after @ ..] if digits(after) == ID_DIGITS && id_of(&after[..ID_DIGITS]).is_some() => after,
+                [b'%', high, low, after @ ..] if high.is_ascii_hexdigit() && low.is_ascii_hexdigit() => after,
+                [b'\\', b'u', _, _, _, _, after @ ..] => after,
+                [b'%' | b'\\', after @ ..] => after,
+                _ => match id_of(rest.split_off(..digits(rest))?) {
+                    None => rest,
+                    id => return id,
+                },
+            };
+        }
+    })
+}
+
+fn digits(text: &[u8]) -> usize {
+    text.iter().take_while(|byte| byte.is_ascii_digit()).count()
 }
 
 #[cfg(test)]
 mod tests {
     use super::shape;
+    use crate::points::Steps;
+
+    #[test]
+    fn a_step_is_recognised_behind_an_escape() {
+        let mut steps = Steps::default();
+        steps.begin(Some(7_001_003));
+        for (text, is_named) in [("o=%227001003%22", true), ("LIKE '%7001003%'", true), ("at 17001003", false)] {
+            assert_eq!(steps.named_in(text.as_bytes()).is_some(), is_named, "{text}");
+        }
+    }
 
     #[test]
     fn a_shape_ignores_values_and_tells_commands_apart() {

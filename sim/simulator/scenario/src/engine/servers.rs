@@ -12,7 +12,7 @@ impl Engine {
     pub(super) fn refuse_calls_to_actors(&mut self) -> Result<(), End> {
         let Some(message) = self.judge.logs.call_to_actors(self.world.plan()) else { return Ok(()) };
         self.judge.interruption = Some(Interruption::Failed(Blame::Simulator));
-        Err(End::Panicked(Caught { message, place: self.scenario.path.clone(), caller: None }))
+        Err(End::Panicked(Caught::new(message, self.scenario.path.clone())))
     }
 
     pub(super) fn prepare_servers(&mut self, drawn: &Drawn) {
@@ -48,7 +48,7 @@ impl Engine {
             }
             // Drawing a seed reports this error, so the caller must have changed the scenario since.
             Err(PlanError(message)) => {
-                self.phase = Phase::Over(End::Panicked(Caught { message, place: scenario.path.clone(), caller: None }));
+                self.phase = Phase::Over(End::Panicked(Caught::new(message, scenario.path.clone())));
             }
         }
     }

@@ -14,38 +14,51 @@ use std::panic::{self, AssertUnwindSafe, Location, PanicHookInfo};
 use std::path::Path;
 use std::sync::Once;
 
-/// A panic that was caught.
+/// A panic that was caught, or another failure that ends a run.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Caught {
-    /// The message of the panic.
+    /// The message of the panic, or the simulator's own words about the failure.
     pub message: String,
+    /// The error that the program has named, in its own words. It is also in `quote`.
+    pub error: Option<String>,
+    /// The program's own lines, without secrets and otherwise as it wrote them.
+    pub quote: Vec<String>,
+    /// What the signature has in place of the message. It is not meant for reading: words may be missing.
+    pub shape: Option<String>,
     /// The source file and the line, where known.
     pub place: String,
     /// The component's line that called the framework or a library, if the panic was there.
     pub caller: Option<String>,
 }
 
-/// As in `no number lies below zero (sim/actor/contract/src/context.rs:81, called from src/lib.rs:17)`.
+/// As in `no number lies below zero (sim/actor/contract/src/context.rs:81, called from src/lib.rs:17)`, and then the quote.
 impl Display for Caught {
     fn fmt(&self, f: &mut Formatter<'_>) -> std::fmt::Result {
-        let Caught { message, place, caller } = self;
-        match caller {
-            Some(caller) => write!(f, "{message} ({place}, called from {caller})"),
-            None => write!(f, "{message} ({place})"),
-        }
+        let Caught { message, error, quote, place, caller, .. } = self;
+        let (first, rest) = message.split_at(message.find('\n').unwrap_or(message.len()));
+        let named = error.as_ref().map_or_default(|error| format!(": {error}"));
+        let caller = caller.as_ref().map_or_default(|caller| format!(", called from {caller}"));
+        write!(f, "{first}{named}{rest} ({place}{caller})")?;
+        let is_shown = quote == error.as_slice();
+        quote.iter().filter(|_| !is_shown).try_for_each(|line| write!(f, "\n  | {line}"))
     }
 }
 
 impl Caught {
+    /// A failure that quotes nothing.
+    pub fn new(message: String, place: String) -> Caught {
+        Caught { message, place, ..Caught::default() }
+    }
+
     /// Identifies panics of the same kind: the source file, and the message without its numbers.
     pub fn signature(&self) -> String {
         let file = self.place.rsplit_once(':').map_or(&*self.place, |(file, _)| file);
         format!("panic in {file}: {}", self.shape())
     }
 
-    /// The first line of the message, without its numbers.
+    /// The first line of the shape or else of the message, without its numbers.
     pub(crate) fn shape(&self) -> String {
-        without_numbers(self.message.lines().next().unwrap_or_default())
+        without_numbers(self.shape.as_ref().unwrap_or(&self.message).lines().next().unwrap_or_default())
     }
 }
 
@@ -84,7 +97,7 @@ impl Interruption {
         assert!(is_watched(), "{message}");
         let is_machine = self == Interruption::Failed(Blame::Machine);
         let place = if is_machine { "a limit of this machine".to_owned() } else { place(Location::caller()) };
-        let caught = Caught { message: message.to_string(), place, caller: None };
+        let caught = Caught::new(message.to_string(), place);
         panic::resume_unwind(self.payload(caught))
     }
 
@@ -167,7 +180,8 @@ fn describe(info: &PanicHookInfo<'_>) -> Unwound {
     let place = info.location().map_or_else(String::new, place);
     let own = info.location().is_none_or(|at| places::is_own(Path::new(at.file())));
     // A traced rerun meets thousands of panics, and nobody reads them.
-    let caught = Caught { message, place, caller: if own || program::is_twin() { None } else { caller() } };
+    let caught =
+        Caught { caller: if own || program::is_twin() { None } else { caller() }, ..Caught::new(message, place) };
     let blame = info.location().map_or(Blame::Program, |at| places::blame_for_panic(Path::new(at.file())));
     // Our own line would only suggest a bug of the simulator.
     let place = if blame == Blame::Limit { "a limit of the simulator".to_owned() } else { caught.place };
@@ -199,6 +213,18 @@ mod tests {
         let blame = |name| places::blame_for_panic(format!("sim/simulator/kernel/src/{name}.rs").as_ref());
         assert_eq!(["queue", "misuse", "oversize"].map(blame), [Blame::Simulator, Blame::Program, Blame::Limit]);
         assert_eq!(places::blame_for_panic("src/oversize.rs".as_ref()), Blame::Program);
+    }
+
+    #[test]
+    fn only_the_signature_lacks_the_numbers_of_a_quote() {
+        let error = "Assertion `seen == 4000' failed.".to_owned();
+        let mut caught = Caught::new("the program aborted".to_owned(), "count".to_owned());
+        caught.shape = Some("the program aborted: Assertion `seen == failed.".to_owned());
+        (caught.error, caught.quote) = (Some(error.clone()), vec![error.clone()]);
+        assert_eq!(caught.to_string(), format!("the program aborted: {error} (count)"));
+        assert_eq!(caught.signature(), "panic in count: the program aborted: Assertion `seen == failed.");
+        caught.quote.insert(0, "2 threads".to_owned());
+        assert!(caught.to_string().ends_with(&format!("(count)\n  | 2 threads\n  | {error}")));
     }
 
     #[test]

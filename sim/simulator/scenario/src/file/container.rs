@@ -3,6 +3,7 @@
 use super::executable::{locate, reject};
 use super::reader::Section;
 use super::settings::ProgramOptions;
+use crate::application::shell::plain_words;
 use crate::image;
 use crate::programs::installation::SHELL;
 use crate::programs::root::{Account, has_file, resolve_in};
@@ -114,22 +115,6 @@ pub(super) fn check(section: &Section<'_>, container: &Container, runs_entry: bo
     }
 }
 
-/// The words of a shell command, if a shell would do nothing but split it and run them.
-pub fn plain_words(command: &str) -> Option<Vec<String>> {
-    let (mut quote, mut letters) = (None, command.trim().chars());
-    while let Some(letter) = letters.next() {
-        match (quote, letter) {
-            (Some(open), _) if open == letter => quote = None,
-            (Some('\''), _) => {}
-            (_, '\\') => _ = letters.next(),
-            (_, '$' | '`') | (None, '|' | '&' | ';' | '<' | '>' | '(' | ')' | '*' | '\n') => return None,
-            (None, '\'' | '"') => quote = Some(letter),
-            _ => {}
-        }
-    }
-    shlex::split(command).filter(|words| words.first().is_some_and(|first| !first.contains('=')))
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -139,13 +124,5 @@ mod tests {
         let numbers = ["", "SIGINT", "quit", "SIGWINCH", "SYS", "9", "SIGRTMIN+3"].map(signal_number);
         assert_eq!(numbers, [15, 2, 3, 28, 31, 9, 37].map(Some));
         assert_eq!(["SIGNONE", "0", "65", "RTMIN+200"].map(signal_number), [None; 4]);
-    }
-
-    #[test]
-    fn only_words_and_quotes_need_no_shell() {
-        assert_eq!(plain_words(r#"/app 'a | $b' "c;'" d\&"#).unwrap(), ["/app", "a | $b", "c;'", "d&"]);
-        for command in ["a | b", "a \"$b\"", "A=1 b", "a\nb", "a 'b", "a *.sql", ""] {
-            assert_eq!(plain_words(command), None, "{command}");
-        }
     }
 }

@@ -15,7 +15,7 @@ const PART_BYTES_MIN: usize = 4;
 #[derive(Clone, Default)]
 pub struct Mask {
     /// The longest comes first, because it may contain another.
-    forms: Vec<String>,
+    pub(crate) forms: Vec<String>,
 }
 
 impl Mask {

@@ -57,6 +57,7 @@ impl Scenario {
     pub(super) fn with_secrets(&self, spec: &Arc<ProgramSpec>) -> Arc<ProgramSpec> {
         let Some(secrets) = &self.secrets else { return Arc::clone(spec) };
         let mut spec = ProgramSpec::clone(spec);
+        spec.secrets = self.mask().forms;
         for text in texts_of(&mut spec) {
             // An unknown name was rejected when the scenario was read.
             if let Ok(filled) = template::fill_secrets(text, &secrets.values) {

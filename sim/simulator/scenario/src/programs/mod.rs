@@ -3,7 +3,7 @@
 pub(crate) mod child_time;
 pub(crate) mod contacts;
 mod editable;
-pub(crate) mod handovers;
+pub(crate) mod excerpts;
 pub mod host_files;
 pub(crate) mod host_inputs;
 pub(crate) mod installation;

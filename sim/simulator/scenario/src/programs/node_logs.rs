@@ -3,7 +3,7 @@
 //! Programs report them to the run on their thread, past the world. So they change no event and no fingerprint.
 
 use super::contacts::Contacts;
-use super::handovers::Handovers;
+use crate::application::handovers::Handovers;
 use contract::plan::{NodePlan, Plan};
 use contract::{ProcessId, Time};
 use std::cell::RefCell;

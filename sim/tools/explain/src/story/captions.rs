@@ -1,7 +1,6 @@
 //! Words every event of a run as a step would, for the diagram and the logs on the page.
 
 use super::case::{Case, WatchedEffect};
-use super::output::is_warning;
 use super::screen::printable;
 use super::watched::{PacketText, Watched};
 use super::words;
@@ -9,6 +8,7 @@ use crate::changes::shortened;
 use crate::model::{Deed, Effect};
 use contract::report::{PacketKind, ProcessEvent};
 use kernel::What;
+use scenario::application::traceback::is_warning;
 use std::collections::BTreeMap;
 
 /// The page has the last lines that the programs printed, and this many characters of each.

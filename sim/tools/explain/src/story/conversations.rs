@@ -6,7 +6,7 @@ use super::watched::{PacketText, Watched};
 use crate::model::Run;
 use contract::report::TcpSegment;
 use kernel::What;
-use scenario::wire::{self, Frame};
+use scenario::application::wire::{self, Frame};
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
 

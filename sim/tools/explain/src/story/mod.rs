@@ -12,7 +12,6 @@ mod details;
 mod episode;
 mod ids;
 mod mentions;
-mod output;
 mod program;
 mod rank;
 mod repeats;

@@ -1,13 +1,13 @@
 //! What a hosted program did in an episode, and how much each part of that tells a reader.
 
 use super::case::{Case, WatchedEffect};
-use super::output::{is_detail, is_warning, raised_at};
 use super::watched::PacketText;
 use super::words::{self, Action, Topic, Weight};
 use crate::model::{Deed, Effect};
 use contract::Open;
 use contract::report::{PacketKind, ProcessEvent};
 use kernel::{CallWords, DiskCall, Operation, Target};
+use scenario::application::traceback::{is_detail, is_warning, raised_at};
 use std::collections::BTreeSet;
 
 /// The shortest run of zeros in a name that is abbreviated.

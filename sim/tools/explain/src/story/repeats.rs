@@ -1,11 +1,11 @@
 //! Finds what a stalled system keeps doing. A stall is often a refusal that repeats, and the ranking favours what is rare.
 
-use super::output::is_warning;
 use crate::debug_text::without_main;
 use crate::model::{Deed, Run};
 use contract::report::ProcessEvent;
 use contract::{DiskError, Duration};
 use kernel::{Note, World};
+use scenario::application::traceback::is_warning;
 use scenario::legible;
 use scenario::panics::{self, without_numbers};
 use std::cmp::Reverse;

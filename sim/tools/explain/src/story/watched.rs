@@ -1,6 +1,5 @@
 //! What a story knows about each event beyond the model of the run: states, packets, output and lost writes.
 
-use super::output::is_warning;
 use super::state::Change;
 use super::subject::Subject;
 use crate::changes::shortened;
@@ -10,6 +9,7 @@ use contract::plan::Plan;
 use contract::report::{PacketKind, ProcessEvent, Style, TAG, TcpSegment, TimerView};
 use contract::{Fact, Payload};
 use kernel::{Discarded, DiskCall, FaultKind, Note, What};
+use scenario::application::traceback::is_warning;
 use scenario::legible;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;

@@ -1,4 +1,4 @@
-//! Connects the built-in [outside service](scenario::wire::service) to the TCP ports of its node, which has no program.
+//! Connects the built-in [outside service](scenario::application::wire::service) to the TCP ports of its node, which has no program.
 
 use super::Net;
 use super::connection::State;
@@ -7,7 +7,7 @@ use crate::linux::ids::SocketId;
 use crate::outside::Outside;
 use contract::{Fact, Value};
 use scenario::CHECKED;
-use scenario::wire::service::{Service, Session};
+use scenario::application::wire::service::{Service, Session};
 use std::collections::BTreeMap;
 
 pub(super) struct Served {

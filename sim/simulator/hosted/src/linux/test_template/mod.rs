@@ -5,7 +5,6 @@
 
 mod plan;
 
-use super::error_lines::{error_lines, error_shape};
 use super::process::Exit;
 use super::steps::Drawn;
 use super::{End, Os};
@@ -16,6 +15,7 @@ use contract::program::{FIRST_STEP_ID, Script, ScriptKind, TestTemplate, WORKING
 use contract::{Duration, Fact, Time, Value};
 use oracles::{Assertion, Facts};
 use plan::Plan;
+use scenario::application::traceback::{error_lines, error_shape};
 use scenario::{Blame, CHECKED, NodeLog};
 use std::ffi::CString;
 

@@ -1,6 +1,6 @@
 //! Redis's protocol, in its versions 2 and 3.
 
-use super::{Conversation, Meaning, frames, shown, take_line};
+use super::{Conversation, Frame, Meaning, frames, shown, take_line};
 
 const DEPTH_MAX: usize = 16;
 /// Client libraries send these on each new connection.
@@ -14,24 +14,38 @@ pub(super) fn decode(requests: &[u8], replies: &[u8]) -> Option<Conversation> {
         let count = take_line(rest)?.strip_prefix('*')?.parse().ok()?;
         let words = take_values(rest, count, DEPTH_MAX)?;
         let is_greeting = GREETINGS.contains(&&*words.first()?.to_ascii_uppercase());
-        Some((if is_greeting { String::new() } else { words.join(" ") }, Meaning::Write))
+        Some(if is_greeting { Frame::set_up() } else { Frame::new(words.join(" "), Meaning::Write).asking(words) })
     });
     let mut replies = frames(replies, take_reply);
-    for (_, reply) in requests.iter().zip(&mut replies).filter(|(request, _)| request.text.is_empty()) {
-        reply.text.clear();
+    for (_, reply) in requests.iter().zip(&mut replies).filter(|(request, _)| request.meaning == Meaning::SetUp) {
+        *reply = Frame { end: reply.end, ..Frame::set_up() };
     }
     (!requests.is_empty()).then_some(Conversation { requests, replies, is_database: true })
 }
 
-fn take_reply(rest: &mut &[u8]) -> Option<(String, Meaning)> {
+pub(super) fn reports_outage(replies: &[u8]) -> bool {
+    let mut is_value = false;
+    replies.split(|byte| *byte == b'\n').any(|line| {
+        // The line after the length of a string is data.
+        let is_data = std::mem::replace(&mut is_value, matches!(line, [b'$', b'0'..=b'9', ..]));
+        !is_data && line.strip_prefix(b"-").is_some_and(is_outage)
+    })
+}
+
+fn is_outage(error: &[u8]) -> bool {
+    let code = error.split(u8::is_ascii_whitespace).next();
+    OUTAGES.iter().any(|outage| code == Some(outage.as_bytes()))
+}
+
+fn take_reply(rest: &mut &[u8]) -> Option<Frame> {
     let (tag, text) = (*rest.first()?, take_value(rest, DEPTH_MAX)?);
     let meaning = match tag {
-        b'-' | b'!' if OUTAGES.contains(&text.split(' ').next()?) => Meaning::Unavailable,
+        b'-' | b'!' if is_outage(text.as_bytes()) => Meaning::Unavailable,
         b'-' | b'!' => Meaning::Rejected,
         b'>' => Meaning::Interim,
         _ => Meaning::Done,
     };
-    Some((text, meaning))
+    Some(Frame::new(text, meaning))
 }
 
 fn take_values(rest: &mut &[u8], count: usize, depth: usize) -> Option<Vec<String>> {

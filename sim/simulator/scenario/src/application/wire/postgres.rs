@@ -1,6 +1,6 @@
 //! Version 3 of PostgreSQL's protocol, without encryption.
 
-use super::{Conversation, Meaning, frames, shown, take_until};
+use super::{Conversation, Frame, Meaning, frames, shown, take_until};
 use std::collections::BTreeMap;
 
 /// The upper half of the code of a request for encryption, and of a start-up message.
@@ -14,14 +14,14 @@ pub(super) fn decode(requests: &[u8], replies: &[u8]) -> Option<Conversation> {
     let mut statements = BTreeMap::new();
     let requests = frames(requests, |rest| {
         if has_started {
-            return Some((take_request(rest, &mut statements)?, Meaning::Write));
+            return take_request(rest, &mut statements);
         }
         match take_number(&mut take_body(rest)?, 2)? {
             NEGOTIATION => negotiations += 1,
             VERSION => has_started = true,
             _ => return None,
         }
-        Some((String::new(), Meaning::Write))
+        Some(Frame::set_up())
     });
     let replies = frames(replies, |rest| {
         // The server refuses encryption with a single byte.
@@ -31,42 +31,78 @@ pub(super) fn decode(requests: &[u8], replies: &[u8]) -> Option<Conversation> {
     has_started.then_some(Conversation { requests, replies, is_database: true })
 }
 
-fn take_request(rest: &mut &[u8], statements: &mut BTreeMap<String, String>) -> Option<String> {
+/// Whether the bytes begin with a start-up message or a request for encryption.
+pub(super) fn is_opening(request: &[u8]) -> bool {
+    let code = request.strip_prefix(&[0, 0]).and_then(|rest| take_number(&mut rest.get(2..)?, 2));
+    matches!(code, Some(NEGOTIATION | VERSION))
+}
+
+pub(super) fn reports_outage(mut replies: &[u8]) -> bool {
+    let mut messages = std::iter::from_fn(|| {
+        let (tag, length) = (*replies.split_off_first()?, take_number(&mut replies, 4)?.checked_sub(4)?);
+        Some((tag, replies.split_off(..replies.len().min(length as usize))?))
+    });
+    messages.any(|(tag, body)| tag == b'E' && is_outage(body))
+}
+
+fn is_outage(error: &[u8]) -> bool {
+    field(error, b'C').is_some_and(|state| OUTAGES.iter().any(|class| state.starts_with(class.as_bytes())))
+}
+
+fn field(error: &[u8], code: u8) -> Option<&[u8]> {
+    error.split(|byte| *byte == 0).find_map(|it| it.strip_prefix(&[code]))
+}
+
+fn take_request(rest: &mut &[u8], statements: &mut BTreeMap<String, String>) -> Option<Frame> {
     let (tag, body) = (*rest.split_off_first()?, &mut take_body(rest)?);
     match tag {
-        b'Q' => return take_text(body),
+        b'Q' => {
+            let query = take_text(body)?;
+            // Pools test their connections with an empty query.
+            if !query.is_empty() {
+                return Some(Frame::new(query.clone(), Meaning::Write).asking([query]));
+            }
+        }
         b'P' => _ = statements.insert(take_text(body)?, take_text(body)?),
         b'B' => {
             let (_portal, name) = (take_text(body)?, take_text(body)?);
             let formats = take_number(body, 2)? as usize;
             body.split_off(..2 * formats)?;
             let (query, parameters) = (statements.get(&name).unwrap_or(&name), take_row(body)?);
-            return Some(if parameters.is_empty() { query.clone() } else { format!("{query} with ({parameters})") });
+            if !query.is_empty() || !parameters.is_empty() {
+                let text = if parameters.is_empty() { query.clone() } else { format!("{query} with ({parameters})") };
+                return Some(Frame::new(text, Meaning::Write).asking([query, &parameters]));
+            }
         }
         _ => {}
     }
-    Some(String::new())
+    Some(Frame::set_up())
 }
 
 /// Takes all messages up to the one that asks for the next query.
-fn take_reply(rest: &mut &[u8]) -> Option<(String, Meaning)> {
+fn take_reply(rest: &mut &[u8]) -> Option<Frame> {
     let (mut parts, mut meaning) = (Vec::new(), Meaning::Done);
     loop {
         let (tag, body) = (*rest.split_off_first()?, &mut take_body(rest)?);
         match tag {
             b'D' => parts.push(format!("({})", take_row(body)?)),
-            b'C' => parts.push(take_text(body)?),
+            b'C' => {
+                if parts.is_empty() && *body == b"ROLLBACK\0" {
+                    meaning = Meaning::RolledBack;
+                } else if meaning == Meaning::RolledBack {
+                    meaning = Meaning::Done;
+                }
+                parts.push(take_text(body)?);
+            }
             b'A' => parts.push(format!("NOTIFY {}", shown(body.get(4..)?).replace('\0', " ").trim_end())),
             b'E' => {
-                let field = |code: u8| body.split(|byte| *byte == 0).find_map(|it| it.strip_prefix(&[code])).map(shown);
-                parts.push(format!("{}: {}", field(b'S')?, field(b'M')?));
-                let is_outage = field(b'C').is_some_and(|state| OUTAGES.iter().any(|class| state.starts_with(class)));
-                meaning = if is_outage { Meaning::Unavailable } else { Meaning::Rejected };
+                parts.push(format!("{}: {}", shown(field(body, b'S')?), shown(field(body, b'M')?)));
+                meaning = if is_outage(body) { Meaning::Unavailable } else { Meaning::Rejected };
             }
             _ => {}
         }
         if matches!(tag, b'Z' | b'A') || rest.is_empty() {
-            return Some((parts.join(" "), meaning));
+            return Some(if parts.is_empty() { Frame::set_up() } else { Frame::new(parts.join(" "), meaning) });
         }
     }
 }

@@ -43,6 +43,7 @@ impl<'a> Stage<'a> {
         self.name() == "curl" && !self.words().iter().any(heeds_status)
     }
 
+    /// Whether its author expects it to fail at times.
     pub fn may_fail(&self) -> bool {
         matches!(self.words(), ["command", "-v" | "-V", ..] | ["type" | "which", ..])
             || self.is_silenced && !self.is_check() && FILE_TOOLS.split(' ').any(|tool| tool == self.name())

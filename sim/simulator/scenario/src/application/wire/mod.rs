@@ -8,20 +8,26 @@ mod postgres;
 mod resp;
 pub mod service;
 
+use xxhash_rust::xxh3::xxh3_64_with_seed;
+
 /// A request or a reply.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Frame {
     /// The position after its last byte.
     pub end: usize,
-    /// The text is empty if the frame only sets the connection up.
+    /// The line for people. It is empty if the frame only sets the connection up.
     pub text: String,
     /// What it asks for, or how it answers.
     pub meaning: Meaning,
+    /// A hash of what a request asks for, which its retries share.
+    pub identity: u64,
 }
 
 /// What a frame says about the work that a client wants done.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Meaning {
+    /// A request or a reply that only sets the connection or a statement up.
+    SetUp,
     /// A request that is known to change nothing.
     Read,
     /// Any other request.
@@ -30,10 +36,61 @@ pub enum Meaning {
     Interim,
     /// A reply without an error.
     Done,
+    /// A reply without an error, which ends a transaction without its changes.
+    RolledBack,
     /// The server cannot do it now, as in HTTP 503.
     Unavailable,
     /// The server will not do it, as in HTTP 409.
     Rejected,
+}
+
+impl Frame {
+    /// [`frames`] fills in its end.
+    fn new(text: String, meaning: Meaning) -> Frame {
+        Frame { end: 0, text, meaning, identity: 0 }
+    }
+
+    fn set_up() -> Frame {
+        Frame::new(String::new(), Meaning::SetUp)
+    }
+
+    /// Adds these parts of a request to its identity.
+    fn asking(self, parts: impl IntoIterator<Item: AsRef<[u8]>>) -> Frame {
+        let identity = parts.into_iter().fold(self.identity, |hash, part| xxh3_64_with_seed(part.as_ref(), hash));
+        Frame { identity, ..self }
+    }
+}
+
+/// A protocol whose replies can be read.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Protocol {
+    /// HTTP/1.
+    Http,
+    /// That of Redis.
+    Resp,
+    /// That of PostgreSQL.
+    Postgres,
+}
+
+impl Protocol {
+    /// Recognises it by the first bytes that a client sends.
+    pub fn of(request: &[u8]) -> Option<Protocol> {
+        match request {
+            [b'*', b'1'..=b'9', ..] => Some(Protocol::Resp),
+            _ if postgres::is_opening(request) => Some(Protocol::Postgres),
+            _ => http::is_opening(request).then_some(Protocol::Http),
+        }
+    }
+
+    /// Whether one of these replies is [`Meaning::Unavailable`]. The last may be unfinished. Unlike [`decode`], this is
+    /// cheap enough for each read of a server.
+    pub fn reports_outage(self, replies: &[u8]) -> bool {
+        match self {
+            Protocol::Http => http::reports_outage(replies),
+            Protocol::Resp => resp::reports_outage(replies),
+            Protocol::Postgres => postgres::reports_outage(replies),
+        }
+    }
 }
 
 /// What was said on a connection.
@@ -49,7 +106,7 @@ pub struct Conversation {
 impl Conversation {
     /// Each reply with its request. A server may refuse a connection before there is one.
     pub fn exchanges(&self) -> impl Iterator<Item = (Option<&Frame>, &Frame)> {
-        let matters = |frame: &&Frame| !frame.text.is_empty() && frame.meaning != Meaning::Interim;
+        let matters = |frame: &&Frame| !matches!(frame.meaning, Meaning::SetUp | Meaning::Interim);
         let mut requests = self.requests.iter().filter(matters);
         self.replies.iter().filter(matters).map(move |reply| (requests.next(), reply))
     }
@@ -63,12 +120,9 @@ pub fn decode(requests: &[u8], replies: &[u8], is_telling: &dyn Fn(&str) -> bool
 }
 
 /// Splits a stream with a function that takes one frame from its beginning, up to the first that it cannot read.
-fn frames(stream: &[u8], mut take: impl FnMut(&mut &[u8]) -> Option<(String, Meaning)>) -> Vec<Frame> {
+fn frames(stream: &[u8], mut take: impl FnMut(&mut &[u8]) -> Option<Frame>) -> Vec<Frame> {
     let mut rest = stream;
-    std::iter::from_fn(|| {
-        take(&mut rest).map(|(text, meaning)| Frame { end: stream.len() - rest.len(), text, meaning })
-    })
-    .collect()
+    std::iter::from_fn(|| take(&mut rest).map(|frame| Frame { end: stream.len() - rest.len(), ..frame })).collect()
 }
 
 /// Takes the bytes before `end`, and drops that.
@@ -94,6 +148,7 @@ pub fn fuzz_wire(bytes: &[u8]) {
     service::fuzz(bytes);
     for opening in [&b""[..], b"GET / HTTP/1.1\r\n\r\n", b"*1\r\n$1\r\nX\r\n", b"\0\0\0\x08\0\x03\0\0"] {
         let requests = [opening, bytes].concat();
+        _ = Protocol::of(&requests).map(|protocol| protocol.reports_outage(bytes));
         let Some(conversation) = decode(&requests, bytes, &|_| true) else { continue };
         for (frames, stream) in [(conversation.requests, &requests[..]), (conversation.replies, bytes)] {
             assert!(
@@ -155,6 +210,24 @@ mod tests {
             assert_eq!(Vec::from_iter(texts).join("|"), expected);
         }
         assert!(decode(b"place 7\r\n\r\n", b"ok\n", &|_| true).is_none());
+    }
+
+    #[test]
+    fn an_outage_is_told_from_other_replies() {
+        let [get, ping, start] = ["GET / HTTP/1.1\r\n", "*1\r\n$4\r\nPING\r\n", "\0\0\0\x08\0\x03\0\0"];
+        for (request, replies, is_outage) in [
+            (get, "HTTP/1.1 503 Service Unav", true),
+            (get, "HTTP/1.1 409 Conflict\r\n\r\n", false),
+            (ping, "+OK\r\n-MISCONF Errors writing", true),
+            (ping, "$8\r\n-LOADING\r\n", false),
+            (ping, "-WRONGTYPE no\r\n", false),
+            (start, "1\0\0\0\x04E\0\0\0\x40SE\0C53100\0Mno ro", true),
+            (start, "E\0\0\0\x13SE\0C23505\0Mno\0\0", false),
+        ] {
+            let protocol = Protocol::of(request.as_bytes()).unwrap();
+            assert_eq!(protocol.reports_outage(replies.as_bytes()), is_outage, "{replies}");
+        }
+        assert_eq!([&b"\x16\x03\x01"[..], b"PRI * HTTP/2.0", b"GET key\n"].map(Protocol::of), [None; 3]);
     }
 
     #[test]

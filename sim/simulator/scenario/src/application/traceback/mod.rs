@@ -1,4 +1,10 @@
-//! Reads what a program prints: which lines report a problem, and where a traceback points.
+//! Reads what a program prints: which lines report a problem or a panic, and where a traceback points.
+
+mod error_lines;
+mod panics;
+
+pub use error_lines::{cause_shape, error_lines, error_shape, fatal_error, without_values};
+pub use panics::{Panic, panic_in};
 
 /// The level of a log line comes within this many characters, after its date.
 const LEVEL_WITHIN: usize = 60;
@@ -6,7 +12,7 @@ const LEVEL_WITHIN: usize = 60;
 const LIBRARIES: [&str; 6] = ["-packages/", "node_modules/", "node:", "/lib/", "<frozen", "<anonymous>"];
 
 /// Whether a line of output reports a problem.
-pub(super) fn is_warning(line: &str) -> bool {
+pub fn is_warning(line: &str) -> bool {
     let start = line.chars().take(LEVEL_WITHIN).collect::<String>().to_lowercase();
     let is_level = |word: &str| {
         matches!(word, "warn" | "warning" | "fatal" | "panic" | "panicked")
@@ -17,7 +23,7 @@ pub(super) fn is_warning(line: &str) -> bool {
 }
 
 /// Whether a line is part of a traceback, other than its message.
-pub(super) fn is_detail(line: &str) -> bool {
+pub fn is_detail(line: &str) -> bool {
     line.trim().is_empty()
         || line.starts_with("  ") && !is_warning(line)
         || line.starts_with('\t')
@@ -26,7 +32,7 @@ pub(super) fn is_detail(line: &str) -> bool {
 
 /// The innermost line of the application in the traceback whose message is `lines[at]`.
 /// Python prints the frames before the message, and JavaScript and Java after it.
-pub(super) fn raised_at(lines: &[&str], at: usize) -> Option<String> {
+pub fn raised_at(lines: &[&str], at: usize) -> Option<String> {
     let before = lines[..at].iter().rev().take_while(|line| is_detail(line)).filter(|line| line.contains("File \""));
     let after = lines[at + 1..].iter().take_while(|line| is_detail(line)).filter(|line| !line.contains("File \""));
     let mut places = before.chain(after).filter_map(|line| frame(line));
@@ -41,7 +47,7 @@ fn frame(line: &str) -> Option<String> {
         let call = line.strip_prefix(char::is_whitespace)?.trim_start().strip_prefix("at ")?;
         call.trim_end_matches([')', ' ', '{']).rsplit(['(', ' ']).next()?.to_owned()
     };
-    Some(place.trim_start_matches("file://").trim_start_matches("/app/").to_owned())
+    Some(place.trim_prefix("file://").trim_prefix("/app/").to_owned())
 }
 
 #[cfg(test)]

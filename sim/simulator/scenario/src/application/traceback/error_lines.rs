@@ -12,7 +12,7 @@ const ERROR_WORDS: [&str; 6] = ["assert", "error", "exception", "fail", "fatal",
 const DATE_WORDS: &str = "Jan Feb Mar Apr May Jun Jul Aug Sep Oct Nov Dec Mon Tue Wed Thu Fri Sat Sun";
 
 /// The last error in `output`, the line after it, and the last line of all.
-pub(super) fn error_lines(output: &str) -> Vec<String> {
+pub fn error_lines(output: &str) -> Vec<String> {
     // Most languages indent the frames of a stack trace.
     let lines = Vec::from_iter(output.trim().lines().filter(|line| line.starts_with(|c: char| !c.is_whitespace())));
     let lines = &lines[lines.len().saturating_sub(SEARCHED)..];
@@ -27,7 +27,7 @@ pub(super) fn error_lines(output: &str) -> Vec<String> {
 }
 
 /// Names the cause among the [`error_lines`] for a signature. If none mentions an error, it is the program's last word.
-pub(super) fn cause_shape(lines: &[String]) -> Option<String> {
+pub fn cause_shape(lines: &[String]) -> Option<String> {
     without_values(lines.iter().find(|line| is_error(line)).or(lines.last())?)
 }
 
@@ -36,7 +36,17 @@ fn is_error(line: &str) -> bool {
 }
 
 /// Names the last error in `output` for a signature, without the words and lists that may differ from seed to seed.
-pub(super) fn error_shape(output: &str) -> Option<String> {
+pub fn error_shape(output: &str) -> Option<String> {
+    without_values(&last_error(output, without_lists)?)
+}
+
+/// The same error as the program wrote it.
+pub fn fatal_error(output: &str) -> Option<String> {
+    last_error(output, str::to_owned)
+}
+
+/// `single` is applied to an error that has only one line.
+fn last_error(output: &str, single: fn(&str) -> String) -> Option<String> {
     let lines = Vec::from_iter(output.lines().filter(|line| line.contains(char::is_alphabetic)));
     let is_frame = |line: &str| line.starts_with(char::is_whitespace);
     let last = lines.iter().rposition(|line| !is_frame(line))?;
@@ -49,17 +59,16 @@ pub(super) fn error_shape(output: &str) -> Option<String> {
                 .is_none_or(|next| is_frame(next) || next.starts_with("goroutine") || lines[*at].ends_with(':'))
     };
     let at = (0..=last).rev().take(SEARCHED).find(is_fatal).unwrap_or(last);
-    let named = match lines[at] {
+    Some(match lines[at] {
         // Rust's message is on the next line, and a bare `assert` of Python has only its source.
         line if line.ends_with(':') => [line, lines.get(at + 1).copied().unwrap_or_default()].join(" "),
         line if !line.contains(' ') && at > 0 && is_frame(lines[at - 1]) => [line, lines[at - 1]].join(" "),
-        line => without_lists(line),
-    };
-    without_values(&named)
+        line => single(line),
+    })
 }
 
 /// Leaves out the words that may be times, addresses or ids.
-pub(super) fn without_values(line: &str) -> Option<String> {
+pub fn without_values(line: &str) -> Option<String> {
     let is_value = |word: &str| {
         word.contains(|c: char| c.is_ascii_digit() || c.is_control()) || DATE_WORDS.split(' ').any(|it| it == word)
     };

@@ -26,7 +26,7 @@ pub struct Handover {
 pub struct Handovers {
     /// Each with the number of the incarnation that sent it, from 1.
     pub(crate) by_id: BTreeMap<u64, Vec<(usize, Handover)>>,
-    pub(super) incarnations: usize,
+    pub(crate) incarnations: usize,
 }
 
 impl Handovers {
@@ -41,35 +41,9 @@ impl Handovers {
     }
 }
 
-/// The decimal numbers in a text that could be the ids of steps. The digits of `%22` or `\u0022` are no part of one.
+/// The numbers in a text that could be the ids of the key `step`.
 pub(crate) fn step_ids(text: &[u8]) -> impl Iterator<Item = u64> {
-    let mut rest = text;
-    let runs = std::iter::from_fn(move || {
-        let skipped = match rest {
-            [] => return None,
-            [b'%', b'0'..=b'9' | b'A'..=b'F' | b'a'..=b'f', _, after @ ..] if !is_id_at(&rest[1..]) => after,
-            [b'\\', b'u', _, _, _, _, after @ ..] => after,
-            [b'0'..=b'9', ..] => return rest.split_off(..digits(rest)),
-            [_, after @ ..] => after,
-        };
-        rest = skipped;
-        Some(&[][..])
-    });
-    runs.filter_map(id_of)
-}
-
-fn digits(text: &[u8]) -> usize {
-    text.iter().take_while(|byte| byte.is_ascii_digit()).count()
-}
-
-/// As in SQL's `LIKE '%7001003%'`.
-fn is_id_at(text: &[u8]) -> bool {
-    digits(text) == 7 && id_of(&text[..7]).is_some()
-}
-
-fn id_of(digits: &[u8]) -> Option<u64> {
-    let number = str::from_utf8(digits).ok().filter(|text| text.len() >= 7)?.parse().ok()?;
-    (FIRST_STEP_ID..IDS_END).contains(&number).then_some(number)
+    kernel::ids_in(text, |number| (FIRST_STEP_ID..IDS_END).contains(&number))
 }
 
 #[cfg(test)]

@@ -10,45 +10,66 @@ const CLOSERS: [&str; 8] = ["}", "do", "done", "elif", "else", "esac", "fi", "th
 /// An operator comes before those that it begins with.
 const REDIRECTIONS: [&str; 9] = ["<<-", "<<", "<&", "<>", "<", ">>", ">&", ">|", ">"];
 
+/// Commands that run one after the other.
 pub type List<'a> = Vec<Chain<'a>>;
 
 /// Pipelines that `&&` and `||` join.
 pub struct Chain<'a> {
+    /// Its place in the script.
     pub span: Range<usize>,
+    /// There is at least one.
     pub pipelines: Vec<Pipeline<'a>>,
+    /// Whether `&` follows it.
     pub is_background: bool,
 }
 
+/// Stages that `|` joins.
 pub struct Pipeline<'a> {
     /// Whether it follows `||`.
     pub is_fallback: bool,
+    /// Whether it begins with `!`.
     pub is_negated: bool,
+    /// There is at least one.
     pub stages: Vec<Stage<'a>>,
 }
 
+/// One command, with its redirections.
 pub struct Stage<'a> {
+    /// Its place in the script.
     pub span: Range<usize>,
+    /// Which kind of command it is.
     pub form: Form<'a>,
     /// The command substitutions in its words and here-documents.
     pub substitutions: Vec<List<'a>>,
     /// Whether it has `2>/dev/null`.
     pub is_silenced: bool,
+    /// Whether it has an assignment, a redirection, an expansion or a pattern.
+    pub needs_shell: bool,
 }
 
+/// The kinds of command.
 pub enum Form<'a> {
     /// The name and the arguments, as they are written.
     Simple(Vec<&'a str>),
     /// `if`; or without conditions, `case` or a group.
     Branches {
+        /// What follows `if` and each `elif`.
         conditions: Vec<List<'a>>,
+        /// What each branch runs.
         bodies: Vec<List<'a>>,
     },
+    /// `while` or `until`; or without a condition, `for`.
     Loop {
+        /// What runs before each round.
         condition: List<'a>,
+        /// What follows `do`.
         body: List<'a>,
     },
+    /// The definition of a function.
     Function {
+        /// The name that calls it.
         name: &'a str,
+        /// What a call runs.
         body: Box<Stage<'a>>,
     },
 }
@@ -66,14 +87,24 @@ struct Parser<'a> {
     depth: usize,
     /// The here-documents that follow the current line.
     documents: Option<Range<usize>>,
-    /// These two belong to the current stage.
+    /// These three belong to the current stage.
     substitutions: Vec<List<'a>>,
     is_silenced: bool,
+    needs_shell: bool,
 }
 
 impl<'a> Parser<'a> {
     fn new(text: &'a str, at: usize, depth: usize) -> Parser<'a> {
-        Parser { text, at, end: at, depth, documents: None, substitutions: Vec::new(), is_silenced: false }
+        Parser {
+            text,
+            at,
+            end: at,
+            depth,
+            documents: None,
+            substitutions: Vec::new(),
+            is_silenced: false,
+            needs_shell: false,
+        }
     }
 
     fn whole(mut self) -> Option<List<'a>> {
@@ -184,12 +215,17 @@ impl<'a> Parser<'a> {
     fn stage(&mut self) -> Option<Stage<'a>> {
         self.skip_blanks();
         let start = self.at;
-        let outer = (std::mem::take(&mut self.substitutions), std::mem::take(&mut self.is_silenced));
+        let outer = (
+            std::mem::take(&mut self.substitutions),
+            std::mem::take(&mut self.is_silenced),
+            std::mem::take(&mut self.needs_shell),
+        );
         let form = self.form()?;
         self.redirections()?;
         let substitutions = std::mem::replace(&mut self.substitutions, outer.0);
         let is_silenced = std::mem::replace(&mut self.is_silenced, outer.1);
-        (self.end > start).then_some(Stage { span: start..self.end, form, substitutions, is_silenced })
+        let needs_shell = std::mem::replace(&mut self.needs_shell, outer.2);
+        (self.end > start).then_some(Stage { span: start..self.end, form, substitutions, is_silenced, needs_shell })
     }
 
     fn form(&mut self) -> Option<Form<'a>> {
@@ -258,7 +294,9 @@ impl<'a> Parser<'a> {
                 return Some(Form::Simple(words));
             }
             let word = self.word()?;
-            if !words.is_empty() || !is_assignment(word) {
+            if words.is_empty() && is_assignment(word) {
+                self.needs_shell = true;
+            } else {
                 words.push(word);
             }
         }
@@ -274,6 +312,7 @@ impl<'a> Parser<'a> {
             };
             self.at += number.len() + operator.len();
             let target = self.word()?;
+            self.needs_shell = true;
             self.is_silenced |= number == b"2" && target == "/dev/null";
             if operator.starts_with("<<") {
                 self.document(target, operator == "<<-")?;
@@ -312,6 +351,7 @@ impl<'a> Parser<'a> {
     fn piece(&mut self, is_quoted: bool) -> Option<()> {
         let rest = self.rest();
         self.at += 1;
+        self.needs_shell |= matches!((rest, is_quoted), ([b'$' | b'`', ..], _) | ([b'*', ..], false));
         match rest {
             [] => return None,
             [b'\\', ..] => self.at += 1,

@@ -1,6 +1,6 @@
 //! HTTP/1, with the rules of RFC 9112 for the length of a body.
 
-use super::{Conversation, Meaning, frames, shown, take_line};
+use super::{Conversation, Frame, Meaning, frames, shown, take_line};
 use httparse::{EMPTY_HEADER, Header, Request, Response, Status, parse_chunk_size};
 
 /// As in hyper.
@@ -16,27 +16,41 @@ pub(super) fn decode(requests: &[u8], replies: &[u8], is_telling: &dyn Fn(&str) 
         let first_line = format!("{} {}", request.method?, request.path?);
         let meaning =
             if matches!(request.method?, "GET" | "HEAD" | "OPTIONS") { Meaning::Read } else { Meaning::Write };
-        Some((take_message(rest, first_line, request.headers, Body::Declared, is_telling)?, meaning))
+        let frame = Frame::new(first_line, meaning).asking([request.method?, request.path?]);
+        take_message(rest, frame, request.headers, Body::Declared, is_telling)
     });
     let mut methods = methods.iter();
     let replies = frames(replies, |rest| {
         let mut headers = [EMPTY_HEADER; HEADERS_MAX];
         let mut reply = Response::new(&mut headers);
         let (parsed, code) = (reply.parse(rest), reply.code?);
-        let first_line = format!("HTTP {code} {}", reply.reason.unwrap_or_default());
+        let status = Frame::new(format!("HTTP {code} {}", reply.reason.unwrap_or_default()), meaning_of(code));
         let has_none = code < 200 || methods.next().is_some_and(|method| method == "HEAD") || matches!(code, 204 | 304);
         let body = if has_none { Body::None } else { Body::UntilClose };
         let whole = complete(parsed).and_then(|length| {
             rest.split_off(..length)?;
-            take_message(rest, first_line.clone(), reply.headers, body, is_telling)
+            take_message(rest, status.clone(), reply.headers, body, is_telling)
         });
         // The status counts even if the rest was cut off, or the client never read it.
         if whole.is_none() {
             *rest = &[];
         }
-        Some((whole.unwrap_or(first_line), meaning_of(code)))
+        Some(whole.unwrap_or(status))
     });
     (!requests.is_empty()).then_some(Conversation { requests, replies, is_database: false })
+}
+
+/// Whether the bytes begin with a method and a path.
+pub(super) fn is_opening(request: &[u8]) -> bool {
+    let method = request.iter().take_while(|byte| byte.is_ascii_uppercase()).count();
+    method > 0 && request[method..].starts_with(b" /")
+}
+
+pub(super) fn reports_outage(reply: &[u8]) -> bool {
+    let mut status = Response::new(&mut []);
+    // It has the code even if the headers do not fit.
+    _ = status.parse(reply);
+    status.code.map(meaning_of) == Some(Meaning::Unavailable)
 }
 
 fn meaning_of(code: u16) -> Meaning {
@@ -65,11 +79,11 @@ fn complete<T>(parsed: Result<Status<T>, impl Sized>) -> Option<T> {
 
 fn take_message(
     rest: &mut &[u8],
-    mut text: String,
+    mut frame: Frame,
     headers: &[Header<'_>],
     body: Body,
     is_telling: &dyn Fn(&str) -> bool,
-) -> Option<String> {
+) -> Option<Frame> {
     let (mut length, mut is_chunked) = (None, false);
     for Header { name, value } in headers {
         let value = shown(value);
@@ -77,7 +91,11 @@ fn take_message(
         match &*name.to_ascii_lowercase() {
             "content-length" => length = Some(value.parse::<usize>().ok()?),
             "transfer-encoding" => is_chunked = value.to_ascii_lowercase().ends_with("chunked"),
-            name if name.ends_with("idempotency-key") || is_telling(&header) => text += &format!(" ({header})"),
+            name if name.ends_with("idempotency-key") => {
+                frame = frame.asking([value]);
+                frame.text += &format!(" ({header})");
+            }
+            _ if is_telling(&header) => frame.text += &format!(" ({header})"),
             _ => {}
         }
     }
@@ -88,7 +106,8 @@ fn take_message(
         // A crash may have cut the body short.
         (_, length) => rest.split_off(..length.unwrap_or(usize::MAX).min(rest.len()))?.to_vec(),
     };
-    Some(format!("{text} {}", shown(&bytes)).trim_end().to_owned())
+    frame.text = format!("{} {}", frame.text, shown(&bytes)).trim_end().to_owned();
+    Some(frame.asking([bytes]))
 }
 
 pub(super) fn take_chunks(rest: &mut &[u8]) -> Option<Vec<u8>> {
