@@ -9,8 +9,9 @@ TWICE := book/bank/scenarios/booked_twice.toml
 SEEDS := 0..10000
 HOSTED_SEEDS := 0..1000
 MUTANTS := 30
-# Some systems have a NAME in the environment.
+# Only the command line sets these: some systems have such variables in the environment.
 NAME :=
+PROGRAM :=
 PARTS := framework systems
 SAMPLE := 0
 COVER_SEEDS := 0..16
@@ -64,14 +65,14 @@ run: ## Finds a planted bug in a small bank, then shrinks, explains and replays 
 	@printf '\n== 4. Run it again: replay\n'
 	@$(BANK) replay $(TARGET)/demo/minimal.toml; test $$? -eq 1
 
-test: ## Builds and runs the tests of the framework, or those with ONLY in their name. Says what was skipped, and why.
-	@tests/scripts/test.sh $(TARGET) framework
+test: ## Builds and runs the tests of the framework, or those with ONLY in their name. PROGRAM=path runs only tests/verdicts, with that program.
+	@tests/scripts/test.sh $(TARGET) $(if $(PROGRAM),tests/verdicts,framework)
 
 test-all: ## Also tests the shipped systems and the project as a whole; PARTS=systems tests only those.
 	@tests/scripts/test.sh $(TARGET) $(PARTS)
 
-quick: ## Formats, lints and tests the crates that changed, or CRATES='edge kernel'.
-	@tests/scripts/quick.sh $(CRATES)
+quick: ## Formats and lints the crates that changed, or CRATES='edge kernel', and runs the tests that matter for them.
+	@tests/scripts/quick.sh $(TARGET) $(CRATES)
 
 ##@ Development
 

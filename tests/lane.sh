@@ -7,7 +7,7 @@ shift
 name=${1##*/}
 name=${name%-*}
 case $name in
-    all | *_all | simulated) its=computing-tests ;;
+    all | *_all | simulated | verdicts) its=computing-tests ;;
     *) its=waiting-tests ;;
 esac
 [ "$its" = "$lane" ] || exit 0

@@ -1,29 +1,30 @@
 #!/usr/bin/env bash
-# `make quick`: formats, lints and tests the named crates, or else those that changed.
-# Usage, from the top of the checkout: [SINCE=COMMIT] quick.sh [NAME_OR_FOLDER]...
+# `make quick`: formats and lints the named crates, or else those that changed, and runs the tests that matter for them.
+# It only filters: the build is that of `make test-all`.
+# Usage, from the top of the checkout: [SINCE=COMMIT] quick.sh TARGET [NAME_OR_FOLDER]...
 set -euo pipefail
+# Cargo would complain that it cannot reach the job server of make.
+unset MAKEFLAGS MFLAGS
+target=${1:?name the target folder}
+shift
 
 fail() {
     echo "make quick: $*" >&2
     exit 2
 }
 
-# Each crate gets the features that it has in `make test`. Without them, Cargo would silently leave tests out.
-declare -A package_in features_of selected=()
-members=$(cargo tree --workspace --locked --depth 0 --format '{f}|{p}')
-top=$(pwd -P)
-while IFS='|' read -r features package; do
-    [[ -n $package ]] || continue
-    folder=${package#*"($top/"}
-    package_in[${folder%)}]=${package%% *}
-    features_of[${package%% *}]=${features//,/ }
+declare -A package_in changed=() tested=([tests/tidy]=1)
+members=$(cargo tree --workspace --locked --depth 0 --prefix none | grep .)
+while read -r member; do
+    folder=${member#*"($(pwd -P)/"}
+    package_in[${folder%)}]=${member%% *}
 done <<<"$members"
 
 select_named() {
-    local package
-    for package in "$1" "stormproof-$1" "${package_in[${1%/}]:-$1}"; do
-        if [[ -v features_of[$package] ]]; then
-            selected[$package]=1
+    local folder
+    for folder in "${!package_in[@]}"; do
+        if [[ $folder == "${1%/}" || ${package_in[$folder]} == @("$1"|"stormproof-$1") ]]; then
+            changed[$folder]=1
             return
         fi
     done
@@ -36,31 +37,42 @@ select_changed() {
     git rev-parse --quiet --verify "$since^{commit}" >/dev/null ||
         fail "git cannot compare with $since; set SINCE to a commit, or name crates: make quick CRATES=edge"
     while IFS= read -r -d '' file; do
+        [[ $file != *.md ]] || continue
         folder=$(dirname -- "$file")
         until [[ -f $folder/Cargo.toml ]]; do folder=$(dirname -- "$folder"); done
-        if [[ -n ${package_in[$folder]:-} ]]; then
-            selected[${package_in[$folder]}]=1
+        # The crate `tests` needs all shipped systems, and has many scripts beside it that it does not use.
+        [[ $folder != tests || $file == tests/@(all/*|*.rs|Cargo.toml) ]] || folder=.
+        if [[ -v package_in[$folder] ]]; then
+            changed[$folder]=1
         else
-            echo "Not checked, because it is in no crate of the main workspace: $file"
+            echo "Only tidy checks this, because it is in no crate of the main workspace: $file"
         fi
     done < <(git diff -z --name-only --no-renames "$since" -- && git ls-files -z --others --exclude-standard)
 }
 
+# Prints the crates that have most of the tests of the crate in this folder, besides its own.
+tested_elsewhere() {
+    case $1 in
+        sim) echo sim/simulator/hosted tests/verdicts ;;
+        sim/simulator/scenario | sim/tools/explain | sim/tools/search) echo sim/tools/runner tests/verdicts ;;
+        sim/simulator/hosted | sim/simulator/kernel | sim/simulator/oracles | sim/tools/runner) echo tests/verdicts ;;
+    esac
+}
+
 for name in "$@"; do select_named "$name"; done
 (($# > 0)) || select_changed
-if ((${#selected[@]} == 0)); then
-    echo "No crate has changed. To name some: make quick CRATES='edge kernel'"
-    exit 0
-fi
 
-packages=() flags=(--locked)
-for package in "${!selected[@]}"; do
-    packages+=(-p "$package")
-    # Each further edit then compiles only the modules that it touches.
-    flags+=(--config "profile.dev.package.$package.codegen-units=256" --config "profile.dev.package.$package.incremental=true")
-    for feature in ${features_of[$package]}; do flags+=(--features "$package/$feature"); done
+packages=()
+for folder in "${!changed[@]}"; do
+    packages+=(-p "${package_in[$folder]}")
+    for other in "$folder" $(tested_elsewhere "$folder"); do
+        [[ ! -v package_in[$other] ]] || tested[$other]=1
+    done
 done
-echo "Checking ${!selected[*]}"
-cargo fmt "${packages[@]}"
-cargo clippy "${packages[@]}" "${flags[@]}" --all-targets -- -D warnings
-cargo test "${packages[@]}" "${flags[@]}" -- --quiet
+echo "Testing ${!tested[*]}"
+if ((${#packages[@]} > 0)); then
+    cargo fmt "${packages[@]}"
+    # As in test.sh, the added package fixes the features.
+    cargo clippy --locked -p stormproof-features "${packages[@]}" --tests -- -D warnings
+fi
+exec tests/scripts/test.sh "$target" "${!tested[*]}"
