@@ -2,6 +2,7 @@
 
 use std::fs;
 use std::path::{Path, PathBuf};
+use std::sync::LazyLock;
 
 /// One text file.
 #[derive(Clone, Debug)]
@@ -48,17 +49,22 @@ pub fn top() -> PathBuf {
     package.ancestors().nth(2).expect("this package is in tests/tidy").to_owned()
 }
 
-/// All text files, ordered by path.
-pub fn texts() -> Vec<TextFile> {
+/// Most rules look at the whole tree, so it is read only once.
+static TEXTS: LazyLock<Vec<TextFile>> = LazyLock::new(|| {
     let mut files = Vec::new();
     walk(&top(), "", &mut files);
     assert!(files.len() > 50, "the walk from {} found almost nothing", top().display());
     files
+});
+
+/// All text files, ordered by path.
+pub fn texts() -> Vec<TextFile> {
+    TEXTS.clone()
 }
 
 /// All Rust files.
 pub fn sources() -> Vec<TextFile> {
-    texts().into_iter().filter(|file| file.path.ends_with(".rs")).collect()
+    TEXTS.iter().filter(|file| file.path.ends_with(".rs")).cloned().collect()
 }
 
 /// Reads the file at that path.
