@@ -314,7 +314,7 @@ fn took(seq: u64, bytes: &[u8], ctx: &mut Ctx<'_, impl Service>) {
     let head = blocks.as_ref().and_then(|blocks| rules::head_in(&frame, blocks));
     let (commit, tree) = head.map_or((0, 0), |head| (id(&head.commit), id(&head.tree)));
     // A relay cuts deleted records out of the commits that it replays.
-    let present = blocks.map_or_else(Vec::new, |blocks| rules::records_in(&frame, &blocks));
+    let present = blocks.map_or_default(|blocks| rules::records_in(&frame, &blocks));
     let changes =
         rules::changes(&frame).into_iter().map(|(path, cid)| (path, cid.filter(|cid| present.contains(&(path, *cid)))));
     let records = changes.map(|(path, cid)| format!("{path}:{}", cid.map_or(0, |cid| id(&cid)))).collect();

@@ -107,7 +107,7 @@ pub fn changes<'f>(frame: &Frame<'f>) -> Vec<(&'f str, Option<Cid>)> {
 
 /// The records that a message brings, by path. Those that were deleted since are missing.
 pub fn records<'f>(frame: &Frame<'f>) -> Vec<(&'f str, Cid)> {
-    blocks(frame).map_or_else(Vec::new, |blocks| records_in(frame, &blocks))
+    blocks(frame).map_or_default(|blocks| records_in(frame, &blocks))
 }
 
 pub(crate) fn records_in<'f>(frame: &Frame<'f>, blocks: &Blocks<'_>) -> Vec<(&'f str, Cid)> {

@@ -110,6 +110,7 @@ mod tests {
     use super::{Entry, Gate, TIMEOUT_DOUBLINGS};
     use crate::message::Record;
     use contract::{Duration, ProcessId, Time};
+    use std::assert_matches;
 
     const A: ProcessId = ProcessId(1);
     const B: ProcessId = ProcessId(2);
@@ -188,14 +189,14 @@ mod tests {
                 let timeout = 100u64 << (turn - 1).min(TIMEOUT_DOUBLINGS);
                 assert_eq!(gate.enter(worker, 1, at(now + timeout - 1)), Entry::Busy, "turn {turn}");
                 now += timeout;
-                assert!(matches!(gate.enter(worker, 1, at(now)), Entry::TakenOver(_)), "turn {turn}");
+                assert_matches!(gate.enter(worker, 1, at(now)), Entry::TakenOver(_), "turn {turn}");
             }
             gate.open(worker, 1, one(), at(now));
         }
-        assert!(matches!(gate.enter(A, 7, at(now + 800)), Entry::TakenOver(_)), "eight times is the most");
+        assert_matches!(gate.enter(A, 7, at(now + 800)), Entry::TakenOver(_), "eight times is the most");
         gate.open(A, 7, one(), at(now));
         gate.leave();
         gate.open(A, 2, one(), at(now));
-        assert!(matches!(gate.enter(B, 2, at(now + 100)), Entry::TakenOver(_)), "timeout is short again");
+        assert_matches!(gate.enter(B, 2, at(now + 100)), Entry::TakenOver(_), "timeout is short again");
     }
 }

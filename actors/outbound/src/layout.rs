@@ -87,7 +87,7 @@ pub(super) struct Layout<'l> {
 impl Layout<'_> {
     /// Reports each part; none if the line is not JSON.
     pub(super) fn parts(&self, found: &mut dyn FnMut(Part)) {
-        match str::from_utf8(self.line.strip_prefix(b"data:").unwrap_or(self.line).trim_ascii()) {
+        match str::from_utf8(self.line.trim_prefix(b"data:").trim_ascii()) {
             Ok("[DONE]") => found(Part::End(Vec::new())),
             Ok(json) => self.walk(json, Scope::default(), found),
             Err(_) => {}
@@ -114,7 +114,7 @@ impl Layout<'_> {
 
     fn object(&self, json: &str, mut scope: Scope, found: &mut dyn FnMut(Part)) {
         let fields: BTreeMap<String, &RawValue> = serde_json::from_str(json).unwrap_or_default();
-        let string = |name: &str| fields.get(name)?.get().strip_prefix('"')?.strip_suffix('"');
+        let string = |name: &str| fields.get(name)?.get().strip_circumfix('"', '"');
         let kind = string("type").unwrap_or_default();
         if SIGNED.contains(&kind) {
             return found(Part::Signed(self.span(json)));

@@ -65,7 +65,7 @@ fn parse(path: &str) -> Option<Vec<Step>> {
             steps.push(Step::Descend);
             rest = &rest[1..];
         }
-        rest = rest.strip_prefix(['.', '/']).unwrap_or(rest);
+        rest = rest.trim_prefix(['.', '/']);
         rest = match rest.strip_prefix('[') {
             Some(inside) => match inside.strip_prefix(']') {
                 Some(after) => {
@@ -82,7 +82,7 @@ fn parse(path: &str) -> Option<Vec<Step>> {
             None => segment(rest, &mut steps)?,
         };
         // In jq, this marks a step that may be missing.
-        rest = rest.strip_prefix('?').unwrap_or(rest);
+        rest = rest.trim_prefix('?');
         if !rest.is_empty() && !rest.starts_with(['.', '/', '[']) {
             return None;
         }

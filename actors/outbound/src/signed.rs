@@ -74,7 +74,7 @@ impl Witness {
             unread.extend_from_slice(lines);
             if !(self.is_whole && self.read(&unread)) {
                 for line in unread.split(|byte| *byte == b'\n') {
-                    self.read(line.strip_prefix(b"data:").unwrap_or(line));
+                    self.read(line.trim_prefix(b"data:"));
                 }
             }
             unread.clear();

@@ -2,6 +2,7 @@
 
 use client::rig::{Rig, in_system};
 use contract::Duration;
+use std::assert_matches;
 use std::collections::BTreeSet;
 use stormproof_systems::edge::real::{Client, CordonControl, Cordoned, Error, Place, Status};
 
@@ -62,9 +63,7 @@ fn while_the_primary_is_away_records_wait_at_the_edge() {
         rig.stop_node(2).await;
         let id = client.put("patient").await.unwrap();
         let status = client.status(&[id]).await;
-        assert!(
-            matches!(&status.records[0], Some((node, place)) if node.starts_with("edge-") && *place < Place::Delivered)
-        );
+        assert_matches!(&status.records[0], Some((node, place)) if node.starts_with("edge-") && *place < Place::Delivered);
         assert_eq!(delivered(&status), None, "the primary is reported as not answering");
         rig.start_node(2);
         until_delivered(&client, &[id]).await;
@@ -82,7 +81,7 @@ fn errors_say_whether_to_split_or_to_repeat() {
         rig.stop_node(1).await;
         let client = client.with_deadline(Duration::from_millis(300));
         let error = client.put("nobody there").await.unwrap_err();
-        assert!(matches!(error, Error::Unconfirmed { .. }), "{error}");
+        assert_matches!(error, Error::Unconfirmed { .. }, "{error}");
         assert!(error.to_string().contains("edge-1"), "{error}");
     });
 }
@@ -113,14 +112,14 @@ fn a_cordoned_edge_confirms_only_delivered_records_even_after_a_restart() {
     in_system(async {
         let mut rig = Rig::start(&edge::roles(), &[("edge", 1), ("primary", 1)], &[("down", 0)]);
         let client = Client::new(&rig.cluster()).unwrap();
-        assert!(matches!(client.cordon("edge-0").await, Ok(Cordoned::Empty(_))));
+        assert_matches!(client.cordon("edge-0").await, Ok(Cordoned::Empty(_)));
         rig.stop_node(0).await;
         rig.start_node(0);
         let id = client.put("passed on").await.unwrap();
-        assert!(matches!(client.status(&[id]).await.records[0], Some((_, Place::Delivered))));
+        assert_matches!(client.status(&[id]).await.records[0], Some((_, Place::Delivered)));
         rig.stop_node(1).await;
         let put = client.with_deadline(Duration::from_millis(300)).put("not stored").await;
-        assert!(matches!(put, Err(Error::Unconfirmed { .. })), "{put:?}");
+        assert_matches!(put, Err(Error::Unconfirmed { .. }));
     });
 }
 
@@ -131,7 +130,7 @@ fn a_limit_ends_only_a_cordon_that_nobody_relies_on() {
         rig.stop_node(1).await;
         let client = Client::new(&rig.cluster()).unwrap();
         let limit = |millis| client.control_cordon("edge-0", CordonControl::Limit(Duration::from_millis(millis)));
-        assert!(matches!(client.cordon("edge-0").await, Ok(Cordoned::Empty(_))));
+        assert_matches!(client.cordon("edge-0").await, Ok(Cordoned::Empty(_)));
         assert!(limit(0).await.unwrap().is_some());
         let hasty = client.clone().with_deadline(Duration::from_millis(200));
         let mut attempts = 0..50;
@@ -140,7 +139,7 @@ fn a_limit_ends_only_a_cordon_that_nobody_relies_on() {
         }
         assert_eq!(client.control_cordon("edge-0", CordonControl::Lift).await, Ok(None));
         client.put("stored").await.unwrap();
-        assert!(matches!(client.cordon("edge-0").await, Ok(Cordoned::Holds(_))));
+        assert_matches!(client.cordon("edge-0").await, Ok(Cordoned::Holds(_)));
         limit(1).await.unwrap();
         client.put("stored after the limit").await.unwrap();
     });

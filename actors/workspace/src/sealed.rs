@@ -34,7 +34,7 @@ pub fn checksum(line: &[u8]) -> Option<u32> {
 /// The same without the newline.
 pub fn checksum_of_object(sealed: &[u8]) -> Option<u32> {
     let (object, seal) = sealed.split_at_checked(sealed.len().checked_sub(SEAL)?)?;
-    let stated = seal.strip_prefix(BEFORE)?.strip_suffix(AFTER)?;
+    let stated = seal.strip_circumfix(BEFORE, AFTER)?;
     let crc = crc32fast::hash(object);
     (stated == digits(crc)).then_some(crc)
 }
@@ -42,7 +42,7 @@ pub fn checksum_of_object(sealed: &[u8]) -> Option<u32> {
 /// The checksum that the end of a line states, whether or not it is correct.
 pub(crate) fn stated(line: &[u8]) -> Option<u32> {
     let seal = line.strip_suffix(b"\n")?.last_chunk::<SEAL>()?;
-    u32::from_str_radix(std::str::from_utf8(seal.strip_prefix(BEFORE)?.strip_suffix(AFTER)?).ok()?, 16).ok()
+    u32::from_str_radix(std::str::from_utf8(seal.strip_circumfix(BEFORE, AFTER)?).ok()?, 16).ok()
 }
 
 fn digits(crc: u32) -> [u8; 8] {

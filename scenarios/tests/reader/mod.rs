@@ -219,7 +219,7 @@ impl Reader {
 
 /// The name and the text of an HTML comment such as `file: PATH`.
 fn comment(line: &str) -> Option<(&str, &str)> {
-    line.trim().strip_prefix("<!-- ")?.strip_suffix(" -->")?.split_once(": ")
+    line.trim().strip_circumfix("<!-- ", " -->")?.split_once(": ")
 }
 
 fn compare(excerpt: &str, printed: &str) -> Outcome {

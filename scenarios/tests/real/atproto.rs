@@ -170,7 +170,7 @@ fn the_world_sees_a_relay() {
     }
 
     let path = "GET /xrpc/com.atproto.sync";
-    let host = world.server.trim_start_matches("http://");
+    let host = world.server.trim_prefix("http://");
     assert!(ask(&relay, &format!("{path}.listHosts")).1.contains(&format!("\"hostname\":\"{host}\"")));
     assert!(ask(&relay, &format!("{path}.getHostStatus?hostname={host}")).1.contains("\"accountCount\":1"));
     assert!(ask(&relay, &format!("{path}.listRepos")).1.contains(&world.did));

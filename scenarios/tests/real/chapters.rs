@@ -114,7 +114,7 @@ fn the_workspace_works_as_shown() {
 #[test]
 fn the_relay_its_audit_and_its_archive_work_as_shown() {
     let world = World::begin(false);
-    let server = world.server.trim_start_matches("http://");
+    let server = world.server.trim_prefix("http://");
     let trial = Trial::new("relay");
     fs::write(trial.folder.path().join("stream.bin"), &world.capture).unwrap();
     trial.replace("http://localhost:2582", &world.directory).replace("localhost:2583", server).follow();

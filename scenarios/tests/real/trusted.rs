@@ -6,6 +6,7 @@ use contract::{ProcessId, Protocol};
 use host::ReservedPort;
 use host::tls::Credentials;
 use serde_json::Value;
+use std::assert_matches;
 use std::fs::{self, Permissions};
 use std::io::{BufRead, BufReader, Read, Write};
 use std::net::{SocketAddr, TcpListener, TcpStream};
@@ -284,7 +285,7 @@ fn a_scenario_is_compared_with_its_real_run_under_faults_of_disks_and_clocks() {
     fs::write(running.folder.join("it.toml"), head.to_owned() + &kinds.map(fault).concat()).unwrap();
     let output = running.command(&["compare", "it.toml", "--json", "--out", "it.html"]).output().unwrap();
     // In so short a time, some fault may meet nobody.
-    assert!(matches!(output.status.code(), Some(0 | 6)), "{output:?}");
+    assert_matches!(output.status.code(), Some(0 | 6), "{output:?}");
     let report: Value = serde_json::from_slice(&output.stdout).unwrap();
     runner::outputs::check("compare", &report.to_string()).unwrap();
     let [simulated, _, real] = [0, 1, 2].map(|world| &report["worlds"][world]);

@@ -91,7 +91,7 @@ fn json(command: &mut Command) -> Value {
 fn flags_of(commands: &Names) -> Names {
     let mut names = Names::default();
     for command in commands.0.keys() {
-        let output = program(command.trim_start_matches("stormproof")).arg("--help").output().unwrap();
+        let output = program(command.trim_prefix("stormproof")).arg("--help").output().unwrap();
         let help = String::from_utf8(output.stdout).unwrap();
         // Wrapped descriptions are indented further.
         for line in help.lines().filter(|line| line.len() - line.trim_start().len() <= 6) {

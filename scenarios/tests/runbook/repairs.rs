@@ -4,6 +4,7 @@ use super::routines::go_back;
 use super::services::Service;
 use super::site::{NODES, Site, eventually};
 use host::disk_fill::SmallDisk;
+use std::assert_matches;
 use std::fs;
 
 const HOSTS: &str = "territory-0 territory-1 territory-2";
@@ -127,7 +128,7 @@ pub(super) fn full_disks(site: &mut Site) {
         disk.fill().unwrap();
     }
     let put = site.running.command(&["rcs", "put", "large", &"x".repeat(20_000), "--deadline", "5"]).output().unwrap();
-    assert!(matches!(put.status.code(), Some(3 | 4)), "{put:?}");
+    assert_matches!(put.status.code(), Some(3 | 4), "{put:?}");
     // Nodes restart and report their state without a free byte.
     site.run("cluster down rls-0 edge-0 primary-0");
     for disk in &mut site.disks {

@@ -8,6 +8,7 @@ use component::{Ctx, Reply, Request, Restart, Service, Supervision, To, once};
 use contract::{DiskError, Duration, Halt, Open, mark};
 use host::ReservedPort;
 use serde::{Deserialize, Serialize};
+use std::assert_matches;
 use std::io::{Read, Write};
 use std::net::{SocketAddr, TcpStream};
 use std::sync::Arc;
@@ -173,7 +174,7 @@ fn a_node_survives_failed_starts_and_shows_its_numbers() {
 
     // The address is in use by the nodes above, and so is the folder.
     let refused = ExitStatus::from(Embedded::launch(cluster(), &catalog).map(|_| ()).unwrap_err());
-    assert!(matches!(&refused, ExitStatus::CouldNotStart(why) if why.contains("is in use by process")), "{refused:?}");
+    assert_matches!(&refused, ExitStatus::CouldNotStart(why) if why.contains("is in use by process"));
     assert_eq!(nodes.stop(), ExitStatus::Stopped);
 
     let again = Embedded::launch(cluster(), &catalog).unwrap();
@@ -223,11 +224,11 @@ fn a_failed_start_says_what_to_do_next() {
     assert!(in_use(refused(free, &format!("name = 't'\ndata = 'b'\nmetrics.shaky-0 = '{taken}'")), "cannot listen"));
     assert_eq!(running.stop(), ExitStatus::Stopped);
 
-    assert!(matches!(refused(free, "name = 'other'"), StartError::Invalid(why) if why.contains("belongs to node")));
-    assert!(matches!(refused(free, "name = 't'\ntls = 'missing'"), StartError::Invalid(_)));
-    assert!(matches!(refused(free, "name = 't'\ndata = 'data/shaky-0/lock'"), StartError::System(_)));
+    assert_matches!(refused(free, "name = 'other'"), StartError::Invalid(why) if why.contains("belongs to node"));
+    assert_matches!(refused(free, "name = 't'\ntls = 'missing'"), StartError::Invalid(_));
+    assert_matches!(refused(free, "name = 't'\ndata = 'data/shaky-0/lock'"), StartError::System(_));
     let unknown = launch("shaky-1", free, "name = 't'").map(drop).unwrap_err();
-    assert!(matches!(unknown, StartError::UnknownNode(node) if node.name == "shaky-1"));
+    assert_matches!(unknown, StartError::UnknownNode(node) if node.name == "shaky-1");
 }
 
 #[test]

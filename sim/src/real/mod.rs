@@ -29,7 +29,6 @@ use kernel::{FaultCount, FaultKind};
 use runner::queue::WorkQueue;
 use runner::{Console, Exit, Inputs, Judge, RealJob, RealReport, RealWorld, Registry};
 use std::collections::BTreeMap;
-use std::convert::Infallible;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 use std::sync::Arc;
@@ -69,7 +68,7 @@ impl RealWorld for Host {
         host::probe::measure(run_folder().map_err(to_text)?.path()).map_err(to_text)
     }
 
-    fn process(&self, job: &RealJob<'_>, process: ProcessId) -> Result<Infallible, String> {
+    fn process(&self, job: &RealJob<'_>, process: ProcessId) -> Result<!, String> {
         let assignment = Assignment::receive()
             .map_err(|error| format!("no assignment on the standard input ({error}): `run --real` writes it"))?;
         if assignment.process != process {
@@ -92,7 +91,7 @@ impl RealWorld for Host {
         let config = ClusterConfig::new(&job.drawn.plan, cluster_id(), folder.path().to_owned());
         let mut cluster = self.start(job, config).map_err(to_text)?;
         for (index, process) in job.drawn.plan.processes.iter().enumerate() {
-            let address = cluster.address(ProcessId(index as u32)).map_or(String::new(), |address| address.to_string());
+            let address = cluster.address(ProcessId(index as u32)).map_or_default(|address| address.to_string());
             say(&format!("{:<24} {address}", process.name));
         }
         let mut watch = Watch::new(judge);

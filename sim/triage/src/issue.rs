@@ -56,8 +56,8 @@ impl Issue {
             1 => format!("Seen on {first}."),
             _ => format!("Seen on {nights} nights, from {first} to {last}."),
         };
-        let gone = gone.as_ref().map_or(String::new(), |night| format!(" **Checked on {night}: it is gone.**"));
-        let scenario = self.scenario.as_ref().map_or(String::new(), |text| [SCENARIO.0, text, SCENARIO.1].concat());
+        let gone = gone.as_ref().map_or_default(|night| format!(" **Checked on {night}: it is gone.**"));
+        let scenario = self.scenario.as_ref().map_or_default(|text| [SCENARIO.0, text, SCENARIO.1].concat());
         let record = serde_json::json!(self.record);
         format!("{}{record}{}\n{seen}{gone}\n\n{}{scenario}", RECORD.0, RECORD.1, self.details)
     }

@@ -144,7 +144,7 @@ fn word(action: Action) -> String {
 }
 
 fn line(Change { action, issue }: &Change) -> String {
-    let number = issue.number.map_or(String::new(), |number| format!(" #{number}"));
+    let number = issue.number.map_or_default(|number| format!(" #{number}"));
     format!("{}{number}: {}", word(*action), issue.title)
 }
 

@@ -172,5 +172,5 @@ fn seconds(pid: u32, field: usize) -> Result<f64> {
 fn peak_mib(pid: u32) -> Result<f64> {
     let status = fs::read_to_string(format!("/proc/{pid}/status"))?;
     let kib = status.lines().find_map(|line| line.strip_prefix("VmHWM:")).ok_or("the process has exited")?;
-    Ok(kib.trim_end_matches("kB").trim().parse::<f64>()? / 1024.0)
+    Ok(kib.trim_suffix("kB").trim().parse::<f64>()? / 1024.0)
 }

@@ -56,7 +56,7 @@ impl Run {
         world.run_until(Time(WHOLE));
         world.take_facts(&mut facts);
         let counts = world.fault_counts();
-        let count = counts.iter().find(|(asked, _)| *asked == kind).map(|(_, count)| *count).unwrap_or_default();
+        let count = counts.iter().find(|(asked, _)| *asked == kind).map_or_default(|(_, count)| *count);
         assert!(count.asked > 5, "{} was asked {} times", kind.name(), count.asked);
         assert!(count.fired > 0, "{} never fired", kind.name());
         Run { world, facts, count }

@@ -499,5 +499,5 @@ fn is_old(rev: &str, ctx: &Ctx<'_, Node>) -> bool {
 }
 
 fn date(ctx: &Ctx<'_, Node>) -> String {
-    Datetime::new(ctx.wall().0 / 1_000).map(|date| date.to_string()).unwrap_or_default()
+    Datetime::new(ctx.wall().0 / 1_000).map_or_default(|date| date.to_string())
 }

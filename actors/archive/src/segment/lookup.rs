@@ -60,7 +60,7 @@ impl Segment {
                 if candidates.peek().is_none() {
                     continue;
                 }
-                let paths = Subject::of(&message.bytes).map(|subject| subject.paths).unwrap_or_default();
+                let paths = Subject::of(&message.bytes).map_or_default(|subject| subject.paths);
                 // Several paths can have the same hash, and anyone can make up more of them.
                 let is_it = |nth: &usize| {
                     if self.store.planted.has(Defect::TrustsPathHash) {

@@ -334,7 +334,7 @@ fn had_to_accept(event: &Event, mut homes: &[Option<(String, String)>], is_strea
         Kind::Account { status: None, .. } | Kind::Identity { .. } => (None, true),
         Kind::Account { status: Some(_), .. } => {
             // A deleted account may have left the directory, and its last server still speaks for it.
-            homes = homes.strip_suffix(&[None]).unwrap_or(homes);
+            homes = homes.trim_suffix(&[None]);
             (None, false)
         }
     };

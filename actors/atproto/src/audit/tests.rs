@@ -21,6 +21,7 @@ use proptest::prelude::*;
 use proptest::test_runner::RngSeed;
 use serde_json::json;
 use std::any::Any;
+use std::assert_matches;
 use std::sync::Arc;
 
 const UNMATCHED_MAX: usize = 100;
@@ -552,7 +553,7 @@ fn the_doubts_of_0_2_0_keep_their_bytes() {
         (&[10, 5, 1], Cause::Inactive),
         (&[10, 5, 2, 3, 4], Cause::Ended { at_us: 3, date_us: 4 }),
     ] {
-        assert!(matches!(codec::decode(bytes), Ok(Change::Doubted { account: 5, cause: read }) if read == cause));
+        assert_matches!(codec::decode(bytes), Ok(Change::Doubted { account: 5, cause: read }) if read == cause);
     }
     let row: Row = codec::decode(&[8, 5, 1, 1, 1, 6, 1, 7, 9]).unwrap();
     let stored =

@@ -118,7 +118,7 @@ pub(crate) fn default_port(address: &str) -> &'static str {
 
 /// Earlier releases stored addresses with that suffix.
 pub(crate) fn without_default_port(address: &str) -> &str {
-    address.strip_suffix(default_port(address)).unwrap_or(address)
+    address.trim_suffix(default_port(address))
 }
 
 /// The first name of the right scheme counts, even if it is invalid: a later one was never meant to be shown.
@@ -138,7 +138,7 @@ fn key(method: &Value) -> Result<PublicKey, NoKey> {
 fn entry<'a>(list: &'a Value, did: &Did, id: &str) -> Option<&'a Value> {
     items(list).find(|entry| {
         let found = entry["id"].as_str().unwrap_or_default();
-        found.strip_prefix(did.as_str()).unwrap_or(found) == id
+        found.trim_prefix(did.as_str()) == id
     })
 }
 

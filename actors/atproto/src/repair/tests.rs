@@ -9,6 +9,7 @@ use crate::wire::{Blocks, Cid, Frame};
 use contract::{Duration, Time, Wall};
 use proptest::prelude::{ProptestConfig, any, proptest};
 use proptest::test_runner::RngSeed;
+use std::assert_matches;
 
 const DID: &str = "did:web:example.com";
 
@@ -76,7 +77,7 @@ fn only_the_server_itself_can_refuse() {
     let json = br#"{"error": "RepoNotFound"}"#;
     assert_eq!(download::failure(400, json), FetchError::Refused("RepoNotFound".to_owned()));
     for (status, body) in [(404, &b"<html>"[..]), (429, json), (503, json)] {
-        assert!(matches!(download::failure(status, body), FetchError::Transient(_)), "{status}");
+        assert_matches!(download::failure(status, body), FetchError::Transient(_), "{status}");
     }
 }
 

@@ -113,7 +113,7 @@ impl Joiner {
     pub fn join(&mut self, mut batch: Batch) -> Batch {
         let partial = self.0.take();
         let Some((header, bytes)) = batch.messages.last().and_then(|last| decode(last)) else { return batch };
-        let mut joined = partial.filter(|partial| partial.expected == header).map_or_else(Vec::new, |it| it.bytes);
+        let mut joined = partial.filter(|partial| partial.expected == header).map_or_default(|it| it.bytes);
         let follows = header.offset == joined.len() as u64;
         if follows {
             joined.extend_from_slice(bytes);

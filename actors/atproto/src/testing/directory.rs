@@ -181,7 +181,7 @@ impl Service for Directory {
             }
             Heard::Resolve(Request { call, question }) => self.resolve(call, &question.did, ctx),
             Heard::Operations(Request { call, question }) => {
-                let log = self.accounts.get(&*question.did).map(Account::log).unwrap_or_default();
+                let log = self.accounts.get(&*question.did).map_or_default(Account::log);
                 call.reply(question.reply(log, ctx.message_bytes_max()), ctx);
             }
             Heard::Mishap(Request { call, question }) => {

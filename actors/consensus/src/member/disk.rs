@@ -129,7 +129,7 @@ impl Loading {
 /// Converts what was loaded for the core. The position before the first entry comes from the snapshot, or from the
 /// first kept entry if the snapshot covers that.
 fn recovered(held: &Held, pages: Vec<Blob>, mut entries: Vec<Entry>) -> Recovered {
-    let genesis = held.founding.as_ref().map(|founding| founding.genesis.clone()).unwrap_or_default();
+    let genesis = held.founding.as_ref().map_or_default(|founding| founding.genesis.clone());
     let meta = match &held.snapshot {
         Some((meta, _)) => meta.clone(),
         None => SnapshotMeta { configuration: genesis, ..SnapshotMeta::default() },

@@ -63,6 +63,7 @@ impl Refusal {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use std::assert_matches;
 
     #[test]
     fn a_refusal_has_its_kind_whatever_its_key_says() {
@@ -72,7 +73,7 @@ mod tests {
             (Refusal::duplicate_key(TOO_MANY_CHANGES.as_bytes()), InvalidKind::DuplicateKey),
             (Refusal::duplicate_key(NO_SPACE.as_bytes()), InvalidKind::DuplicateKey),
         ] {
-            assert!(matches!(&refusal, Refusal::Invalid(text) if InvalidKind::of(text) == kind), "{refusal:?}");
+            assert_matches!(&refusal, Refusal::Invalid(text) if InvalidKind::of(text) == kind);
         }
     }
 }

@@ -43,7 +43,7 @@ impl Kept {
 
     /// The last position that the snapshot covers; the position before the first entry if there is none.
     pub fn covered(&self) -> Position {
-        self.snapshot.as_ref().map_or(Position::default(), |snapshot| snapshot.meta.at)
+        self.snapshot.as_ref().map_or_default(|snapshot| snapshot.meta.at)
     }
 
     /// The snapshot's pages; empty if there is no snapshot.

@@ -8,6 +8,7 @@ use consensus::rcs::{Command, Limits, Store};
 use contract::{Blob, Duration, Time};
 use proptest::collection::vec;
 use proptest::prelude::{any, prop_assert, proptest};
+use std::assert_matches;
 use std::collections::BTreeMap;
 
 const AGE: Duration = Duration::from_secs(10);
@@ -63,8 +64,8 @@ fn an_entry_ages_with_jitter_and_can_still_be_used() {
     for (random, fresh_for) in [(0, 5), (u64::MAX / 2, 5)] {
         let mut cache = cache();
         cache.learn("a", 5, Some(&row("a", 2, 2, 5)), at(0), random).unwrap();
-        assert!(matches!(cache.get("a", at(fresh_for - 1)), Lookup::Fresh(_)));
-        assert!(matches!(cache.get("a", at(10)), Lookup::Aged(_)));
+        assert_matches!(cache.get("a", at(fresh_for - 1)), Lookup::Fresh(_));
+        assert_matches!(cache.get("a", at(10)), Lookup::Aged(_));
     }
     let mut cache = cache();
     cache.learn("a", 5, None, at(0), 0).unwrap();
@@ -79,8 +80,8 @@ fn a_watch_keeps_entries_fresh_as_long_as_it_is_heard() {
     let quiet = |from, until| Answer::Changes { from, until, changes: vec![] };
     cache.watched(&quiet(6, 8), at(9), 0).unwrap();
     assert_eq!(cache.watch_from(), Some(9));
-    assert!(matches!(cache.get("a", at(18)), Lookup::Fresh(_)));
-    assert!(matches!(cache.get("a", at(19)), Lookup::Aged(_)));
+    assert_matches!(cache.get("a", at(18)), Lookup::Fresh(_));
+    assert_matches!(cache.get("a", at(19)), Lookup::Aged(_));
     cache.watched(&quiet(6, 30), at(19), 0).unwrap();
     assert_eq!(cache.watch_from(), Some(9), "a repeated answer says nothing");
     assert!(!cache.learn("b", 7, Some(&row("b", 1, 3, 3)), at(19), 0).unwrap(), "older than what the watch has passed");

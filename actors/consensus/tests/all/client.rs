@@ -13,6 +13,7 @@ use contract::calls::Retry;
 use contract::{Blob, Duration, Host, Time};
 use kit::FakeHost;
 use proptest::prelude::{any, prop_assert, proptest};
+use std::assert_matches;
 use std::collections::BTreeMap;
 use support::host::{Bench, Order};
 
@@ -46,7 +47,7 @@ impl Bench {
     /// Answers the request for a session, and returns the write that follows.
     fn open(&mut self, session: u64) -> (u32, RequestMessage<Ask>) {
         let (member, asked) = self.sent();
-        assert!(matches!(asked.question, Ask::Do { operation: Operation::OpenSession, .. }));
+        assert_matches!(asked.question, Ask::Do { operation: Operation::OpenSession, .. });
         assert!(self.reply(member, asked.id, done(Done::Session(session))).is_none());
         self.sent()
     }

@@ -10,6 +10,7 @@ use consensus::rcs::schema::{
 };
 use consensus::rcs::{Command, Limits, Store};
 use contract::Blob;
+use std::assert_matches;
 
 const NOW: &str = "2023-10-27T10:00:00Z";
 
@@ -69,12 +70,12 @@ fn of_two_flips_of_one_route_the_second_is_told_what_is_there() {
     let mut rcs = Rcs::new();
     let key = keys::route("S").unwrap();
     let found: Found<Route> = rcs.made(route::register("S", "A", NOW).unwrap(), &key);
-    assert!(matches!(rcs.swap::<Route>(route::register("S", "C", NOW).unwrap()), Swap::Lost(Some(_))));
+    assert_matches!(rcs.swap::<Route>(route::register("S", "C", NOW).unwrap()), Swap::Lost(Some(_)));
     let flipped: Found<Route> = rcs.made(route::flip("S", &found, "B", NOW).unwrap(), &key);
     assert_eq!((&*flipped.record.primary_territory_id, flipped.record.version), ("B", 2));
     assert_eq!(rcs.swap(route::flip("S", &found, "C", NOW).unwrap()), Swap::Lost(Some(flipped.clone())));
-    assert!(matches!(rcs.swap::<Route>(route::retire("S", &found).unwrap()), Swap::Lost(Some(_))));
-    assert!(matches!(rcs.swap::<Route>(route::retire("S", &flipped).unwrap()), Swap::Made { .. }));
+    assert_matches!(rcs.swap::<Route>(route::retire("S", &found).unwrap()), Swap::Lost(Some(_)));
+    assert_matches!(rcs.swap::<Route>(route::retire("S", &flipped).unwrap()), Swap::Made { .. });
     assert_eq!(rcs.swap::<Route>(route::flip("S", &flipped, "C", NOW).unwrap()), Swap::Lost(None));
 }
 
@@ -96,14 +97,15 @@ fn a_territory_has_exactly_one_committed_snapshot_from_the_first_commit_on() {
     let [first, second, third] = ["1", "2", "3"].map(|uuid| verified(&mut rcs, uuid));
     let first: Found<Snapshot> =
         rcs.made(snapshot::commit(&first, None, None, NOW).unwrap(), &keys::snapshot("T", "1").unwrap());
-    assert!(
-        matches!(rcs.swap::<Snapshot>(snapshot::commit(&second, None, None, NOW).unwrap()), Swap::Lost(Some(_))),
+    assert_matches!(
+        rcs.swap::<Snapshot>(snapshot::commit(&second, None, None, NOW).unwrap()),
+        Swap::Lost(Some(_)),
         "another one was the first"
     );
     let latest: Found<Latest> = rcs.found(&pointer).unwrap();
     let [second, third] = [&second, &third].map(|it| snapshot::commit(it, Some(&latest), Some(&first), NOW).unwrap());
-    assert!(matches!(rcs.swap::<Snapshot>(second), Swap::Made { .. }));
-    assert!(matches!(rcs.swap::<Snapshot>(third), Swap::Lost(Some(_))), "both superseded the same one");
+    assert_matches!(rcs.swap::<Snapshot>(second), Swap::Made { .. });
+    assert_matches!(rcs.swap::<Snapshot>(third), Swap::Lost(Some(_)), "both superseded the same one");
     let state = |uuid| rcs.found::<Snapshot>(&keys::snapshot("T", uuid).unwrap()).unwrap().record.state;
     assert_eq!(["1", "2", "3"].map(state), [Phase::Superseded, Phase::Committed, Phase::Verifying]);
     assert_eq!(rcs.found::<Latest>(&pointer).unwrap().record.snapshot_uuid, "2");
@@ -119,7 +121,7 @@ fn a_snapshot_takes_no_step_that_its_state_does_not_allow() {
     assert!(snapshot::commit(&verified, None, Some(&begun), NOW).is_err(), "that one is not the committed one");
     let committed: Found<Snapshot> = rcs.made(snapshot::commit(&verified, None, None, NOW).unwrap(), &key);
     assert!(snapshot::collect(&committed).is_err(), "it is in use");
-    assert!(matches!(rcs.swap::<Snapshot>(snapshot::collect(&begun).unwrap()), Swap::Lost(Some(_))));
+    assert_matches!(rcs.swap::<Snapshot>(snapshot::collect(&begun).unwrap()), Swap::Lost(Some(_)));
 }
 
 #[test]
@@ -129,7 +131,7 @@ fn an_upload_shows_that_it_goes_on_until_it_is_committed_or_collected() {
     let begun: Found<Snapshot> = rcs.made(snapshot::begin("T", "1", 40, NOW).unwrap(), &key);
     let renewed: Found<Snapshot> = rcs.made(snapshot::renew(&begun, "later").unwrap(), &key);
     assert_eq!((renewed.record.state, &*renewed.record.last_updated_ts), (Phase::Uploading, "later"));
-    assert!(matches!(rcs.swap::<Snapshot>(snapshot::collect(&begun).unwrap()), Swap::Lost(Some(_))), "it goes on");
+    assert_matches!(rcs.swap::<Snapshot>(snapshot::collect(&begun).unwrap()), Swap::Lost(Some(_)), "it goes on");
     let verified = rcs.made(snapshot::verify(&renewed, object(), NOW).unwrap(), &key);
     let renewed: Found<Snapshot> = rcs.made(snapshot::renew(&verified, "later").unwrap(), &key);
     assert_eq!(renewed.record.object, Some(object()));
@@ -163,7 +165,7 @@ fn a_migration_flips_the_route_and_itself_together() {
     let (key, path) = (keys::migration("S").unwrap(), keys::route("S").unwrap());
     let (found, route) = streaming(&mut rcs);
     let moved: Found<Route> = rcs.made(route::flip("S", &route, "A", NOW).unwrap(), &path);
-    assert!(matches!(rcs.swap::<Migration>(migration::flip(&found, &route, NOW).unwrap()), Swap::Lost(Some(_))));
+    assert_matches!(rcs.swap::<Migration>(migration::flip(&found, &route, NOW).unwrap()), Swap::Lost(Some(_)));
     let mut found: Found<Migration> = rcs.made(migration::flip(&found, &moved, NOW).unwrap(), &key);
     let flipped: Found<Route> = rcs.found(&path).unwrap();
     assert_eq!((found.record.state, flipped.modified), (State::RouteFlipped, found.modified), "in one revision");
@@ -184,7 +186,7 @@ fn a_migration_that_failed_before_the_flip_begins_again_in_the_next_epoch() {
     let (found, route) = streaming(&mut rcs);
     let failed: Found<Migration> = rcs.made(migration::advance(&found, Step::Fail, NOW).unwrap(), &key);
     assert!(migration::flip(&failed, &route, NOW).is_err());
-    assert!(matches!(rcs.swap::<Migration>(migration::flip(&found, &route, NOW).unwrap()), Swap::Lost(Some(_))));
+    assert_matches!(rcs.swap::<Migration>(migration::flip(&found, &route, NOW).unwrap()), Swap::Lost(Some(_)));
     let again: Found<Migration> = rcs.made(migration::advance(&failed, Step::Retry, NOW).unwrap(), &key);
     assert_eq!((again.record.migration_epoch, again.record.snapshot_lsn), (2, None));
     assert!(migration::begin("S", "A", "A", NOW).is_err());
@@ -212,7 +214,7 @@ fn an_overtaken_winner_changes_nothing_and_tokens_rise() {
     assert!(next > token);
     let register = |token| Guard::new("manager", token).unwrap().over(route::register("S", "A", NOW).unwrap());
     assert_eq!(rcs.swap::<Route>(register(token)), Swap::Lost(None));
-    assert!(matches!(rcs.swap::<Route>(register(next)), Swap::Made { .. }));
+    assert_matches!(rcs.swap::<Route>(register(next)), Swap::Made { .. });
     rcs.ask(Operation::Transact(resign("manager", token).unwrap()));
     assert!(rcs.row(&keys::election("manager").unwrap()).is_some(), "what is another's is not given back");
     rcs.ask(Operation::Transact(resign("manager", next).unwrap()));

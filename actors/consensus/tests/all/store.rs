@@ -1,6 +1,7 @@
 //! The store keeps etcd's promises, replicas stay equal, and a snapshot restores the same store.
 
 use crate::support;
+use std::assert_matches;
 
 use consensus::planted::Planted;
 use consensus::rcs::message::{
@@ -135,7 +136,7 @@ fn the_session_that_was_used_least_recently_is_forgotten_first() {
     let fourth = one.open();
     assert_eq!(one.again(second, 1, write(vec![])), Answer::Refused(Refusal::NoSession));
     for session in [one.session, third, fourth] {
-        assert!(matches!(one.again(session, 9, write(vec![])), Answer::Done { .. }), "session {session}");
+        assert_matches!(one.again(session, 9, write(vec![])), Answer::Done { .. }, "session {session}");
     }
 }
 
@@ -304,7 +305,7 @@ fn more_keys_of_a_lease_than_fit_an_answer_go_in_several_revisions() {
     assert_eq!(revisions, [8, 8, 8, 8, 9, 9]);
     let refused =
         one.ask(write(vec![put("a", "1", 0), put("b", "1", 0), put("c", "1", 0), put("d", "1", 0), put("e", "1", 0)]));
-    assert!(matches!(refused, Answer::Refused(Refusal::Invalid(_))), "a watch must be able to tell a revision");
+    assert_matches!(refused, Answer::Refused(Refusal::Invalid(_)), "a watch must be able to tell a revision");
 }
 
 #[test]

@@ -28,7 +28,6 @@ use component::{Call, Ctx, Service};
 use contract::{Addr, Duration, Halt, mark};
 use log::{Names, Reserve};
 use std::collections::BTreeMap;
-use std::convert::Infallible;
 use std::sync::Arc;
 use stranded::Stranded;
 use waiting::{Request, Waiting};
@@ -107,7 +106,7 @@ impl Service for Buffer {
     type Config = Config;
     type Heard = Heard;
     /// The buffer sets no timers.
-    type Timer = Infallible;
+    type Timer = !;
 
     fn boot(config: &Arc<Config>, ctx: &mut Ctx<'_, Self>) -> Result<Self, Halt> {
         let mut buffer = recovery::recover(config, ctx)?;

@@ -11,6 +11,7 @@ use component::alone::Alone;
 use contract::{Disk, DiskError, Open, ProcessId, Wall};
 use kit::FakeDisk;
 use log::Log;
+use std::assert_matches;
 use std::ops::RangeInclusive;
 
 /// The record that the tests submit as number `lsn`. The ids are scattered, so that runs overlap.
@@ -99,7 +100,7 @@ fn a_trim_deletes_records_but_keeps_their_ids_and_cursors() {
     assert_eq!([5, 6].map(|lsn| rig.ask(Fetch(record(lsn).id)).unwrap()), [None, Some((6, record(6)))]);
     for lsn in 1..=9 {
         let followed = rig.ask(Follow::new(cursor(lsn), 1));
-        assert!(matches!(followed, Some(Followed::Rows { timeline, .. }) if Some(timeline) == cursor(1).digest));
+        assert_matches!(followed, Some(Followed::Rows { timeline, .. }) if Some(timeline) == cursor(1).digest);
         let foreign = cursor(lsn - 1).after(lsn, &record(99));
         assert_eq!(rig.ask(Follow::new(foreign, 1)), Some(Followed::Replaced));
         assert_eq!(rig.ask(Trim::new(foreign)), Some(Trimmed::Replaced));

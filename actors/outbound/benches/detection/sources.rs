@@ -47,7 +47,7 @@ impl Tally {
             return entries.iter().filter(|entry| !entry.is_symlink()).try_for_each(|entry| self.scan(root, entry));
         }
         if let Ok(text) = String::from_utf8(std::fs::read(path)?) {
-            self.file(&path.strip_prefix(root).unwrap_or(path).to_string_lossy(), &text);
+            self.file(&path.trim_prefix(root).to_string_lossy(), &text);
         }
         Ok(())
     }

@@ -61,7 +61,7 @@ impl Quote {
             return None;
         }
         let bound = self.bound.as_ref()?;
-        let reported = Reading::of(&shown.usage).map(|reading| reading.counts).unwrap_or_default();
+        let reported = Reading::of(&shown.usage).map_or_default(|reading| reading.counts);
         let millis = u64::try_from(elapsed.saturating_add(OVERRUN).as_millis()).unwrap_or(u64::MAX);
         let unseen = (millis.saturating_mul(UNSEEN_RATE) / 1_000).saturating_mul(bound.choices);
         let room = bound.counts.generated().saturating_sub(reported.generated());

@@ -173,7 +173,7 @@ impl Meter {
     /// Reads the buffered line or body. Returns what to pass on in its place, if this meter edits.
     fn flush(&mut self) -> Vec<u8> {
         let line = take(&mut self.unread);
-        let json = line.strip_prefix(b"data:").unwrap_or(&line).trim_ascii();
+        let json = line.trim_prefix(b"data:").trim_ascii();
         // Clients hang up at the last event, before the end of the stream reaches us.
         if self.quote.bound.is_some() {
             self.text_bytes += text_bytes(json);

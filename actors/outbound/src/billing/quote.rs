@@ -221,7 +221,7 @@ impl Estimator<'_> {
     fn headroom(&self, most: &Most, model: Option<&str>, payload: &[u8]) -> Amount {
         let prices = &self.rules.prices;
         let none = Counts::default();
-        let hosted: Hosted = most.bound.as_ref().map(|bound| bound.hosted).unwrap_or_default();
+        let hosted: Hosted = most.bound.as_ref().map_or_default(|bound| bound.hosted);
         let has_context = most.assumes_context || model.and_then(|it| prices.rates(it)?.context).is_some();
         let input = if hosted.is_used && !has_context { CONTEXT_TOKENS } else { 0 };
         let searches = if hosted.has_unlimited_searches { SEARCHES } else { 0 };

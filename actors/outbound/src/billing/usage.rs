@@ -215,7 +215,7 @@ impl Reported {
         let plain = |counts| tariff.charge(model, counts, &[]);
         // Anthropic's totals leave out compaction, advisors and declined attempts; the iterations have everything.
         let steps =
-            self.usage["iterations"].as_array().or(self.per_model_usage.as_array()).map_or(&[][..], Vec::as_slice);
+            self.usage["iterations"].as_array().or(self.per_model_usage.as_array()).map_or_default(Vec::as_slice);
         let has = |kind: &str| steps.iter().any(|step| step["type"] == kind);
         let total = (!has("message") && !has("fallback_message")).then_some(&self.usage);
         let tokens = steps.iter().chain(total).filter_map(price).reduce(Charge::plus);
@@ -229,7 +229,7 @@ impl Reported {
             let seconds = self.usage["seconds"].as_f64().or(self.duration.as_f64())?;
             Some(plain(Counts { millis: (seconds * 1e3).round() as u64, ..Counts::default() }))
         })?;
-        let fees = self.tools.fees(&self.usage, bound.map(|bound| bound.hosted).unwrap_or_default(), tariff, model);
+        let fees = self.tools.fees(&self.usage, bound.map_or_default(|bound| bound.hosted), tariff, model);
         // A session can continue, and an attempt that was declined before any output is only sometimes billed.
         let is_rough =
             !self.agent.is_null() || (has("fallback_message") && steps.iter().any(|step| step["output_tokens"] == 0));

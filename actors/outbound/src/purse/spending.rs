@@ -88,7 +88,7 @@ impl Spending {
         let absent = || self.budgets.iter().filter(|(name, _)| accounts.iter().all(|it| it.budget() != *name));
         for (account, rule) in accounts.iter().zip(&coverage.rules) {
             let known = self.budgets.get(account.budget());
-            let mut former_names = known.map(|known| known.former_names.clone()).unwrap_or_default();
+            let mut former_names = known.map_or_default(|known| known.former_names.clone());
             if known.is_none_or(|known| known.is_retired) {
                 // A budget with the same scope would apply to this request too, so it has been renamed.
                 let renamed = absent().filter(|(_, other)| other.rule.scope == rule.scope);
@@ -128,7 +128,7 @@ impl Spending {
 
     /// What boundaries up to 0.1.2 have put into this very account.
     pub fn balance(&self, account: &Account) -> Amount {
-        self.balances.get(&account.name).map_or_else(Amount::default, |(_, spent)| *spent)
+        self.balances.get(&account.name).map_or_default(|(_, spent)| *spent)
     }
 
     fn counted(&self, name: &str, budget: &Budget) -> Amount {

@@ -14,6 +14,7 @@ use outbound::policy::Policy;
 use outbound::purse::{Config, Purse};
 use outbound::request::{Examined, Request, examine};
 use proptest::prelude::{ProptestConfig, proptest};
+use std::assert_matches;
 use std::sync::Arc;
 
 const HOUR: i64 = 3_600_000_000_000;
@@ -168,7 +169,7 @@ fn the_balances_of_earlier_releases_still_count() {
     for day in [9, 10] {
         purse.day = day;
         let (reserve, _) = purse.claim("ann", "", 30);
-        assert!(matches!(purse.ask(reserve), Some(Grant::Given(_))));
+        assert_matches!(purse.ask(reserve), Some(Grant::Given(_)));
     }
     purse.restart();
     assert!(purse.spend("ann", 5));
@@ -220,7 +221,7 @@ fn calls_with_hosted_tools_take_turns_near_the_end_of_a_budget() {
     let (_, claim) = purse.claim("ann", TOOL, 2_000);
     assert_eq!(purse.ask(claim.clone().in_turn()), None);
     purse.ask(Settle(vec![(1, amount(2_000))]));
-    assert!(matches!(purse.ask(claim.in_turn()), Some(Grant::Given(_))));
+    assert_matches!(purse.ask(claim.in_turn()), Some(Grant::Given(_)));
 }
 
 #[test]

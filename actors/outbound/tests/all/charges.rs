@@ -13,6 +13,7 @@ use outbound::reply::Reply;
 use outbound::request::{Examined, Request, examine};
 use proptest::prelude::{any, proptest};
 use serde_json::{Value, json};
+use std::assert_matches;
 
 pub(crate) const POLICY: &str = "
 version = 1
@@ -324,7 +325,7 @@ fn the_purse_charges_a_job_once_in_any_order_and_admits_free_calls_when_overdraw
                 false => (tokens(0), Job::Reported { key: 1, cost: tokens(used), is_rough: false }),
             };
             let grant = purse.ask(Reserve { transmission, holder: 1, amount: cost, accounts: accounts() }, disk);
-            assert!(matches!(grant, Ok(Some(Grant::Given(_)))), "{grant:?}");
+            assert_matches!(grant, Ok(Some(Grant::Given(_))));
             purse.ask(SettleJobs(vec![Settlement { transmission, cost, job: Some(job) }; 2]), disk).unwrap();
             if transmission >= start.max(1) {
                 assert_eq!(purse.ask(Balances, disk).unwrap().unwrap()[0].1, tokens(used));

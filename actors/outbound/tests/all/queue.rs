@@ -8,6 +8,7 @@ use kit::FakeHost;
 use outbound::cost::{Account, Amount};
 use outbound::message::{Cancel, Grant, Reserve, ReserveInTurn, Settle};
 use outbound::purse::{Config, Purse};
+use std::assert_matches;
 use std::sync::Arc;
 
 struct Rig {
@@ -46,7 +47,7 @@ impl Rig {
             return true;
         }
         let grant = self.ask(transmission, ReserveInTurn::from(reserve));
-        assert!(matches!(grant, None | Some(Grant::Given(_))), "{grant:?}");
+        assert_matches!(grant, None | Some(Grant::Given(_)));
         grant.is_some()
     }
 

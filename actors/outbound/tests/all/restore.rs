@@ -63,7 +63,7 @@ fn cut<'t, T>(mut rest: &'t [T], lengths: &[usize]) -> impl Iterator<Item = &'t 
 }
 
 fn framed(event: &Value) -> String {
-    let name = event["type"].as_str().map(|kind| format!("event: {kind}\r\n")).unwrap_or_default();
+    let name = event["type"].as_str().map_or_default(|kind| format!("event: {kind}\r\n"));
     format!("{name}data: {event}\n\n")
 }
 
@@ -109,7 +109,7 @@ fn interfaces() -> Vec<Interface> {
     let item =
         |kind, index| Delta { event: json!({ "type": kind, "output_index": index, "delta": "" }), pointer: "/delta" };
     let block = |index, kind, pointer: &'static str| {
-        let delta = json!({ "type": kind, pointer.trim_start_matches("/delta/"): "" });
+        let delta = json!({ "type": kind, pointer.trim_prefix("/delta/"): "" });
         Delta { event: json!({ "type": "content_block_delta", "index": index, "delta": delta }), pointer }
     };
     vec![

@@ -111,7 +111,7 @@ impl TerritoryLog {
             Some(BookieReply::Lacks(None)) => _ = self.audit.complete.insert((part, member)),
             Some(&BookieReply::Lacks(Some(lsn))) => {
                 self.audit.job = Some(Job { part, member, request: None });
-                let mut sources = self.list.chain.find(part.from).map_or(Vec::new(), |(_, ensemble)| ensemble.to_vec());
+                let mut sources = self.list.chain.find(part.from).map_or_default(|(_, ensemble)| ensemble.to_vec());
                 sources.retain(|source| *source != member);
                 let part = Stretch { from: lsn.max(part.from), ..part };
                 // An earlier repair may have made a copy and ended before it changed the list. That may now be the last one.

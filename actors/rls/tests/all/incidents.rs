@@ -8,6 +8,7 @@ use kit::stepper::Held;
 use kit::{FakeDisk, Stepper, population};
 use rls::message::{Action, Batch, BookieReply, BookieRequest, Claim, Holder, Reply, Request};
 use rls::owners::Kind;
+use std::assert_matches;
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
@@ -115,7 +116,7 @@ impl Cluster {
     fn append(&mut self, batches: usize, byte: u8) {
         for _ in 0..batches {
             self.submit(byte);
-            assert!(matches!(self.reply::<Request>(), Reply::Appended { .. }));
+            assert_matches!(self.reply::<Request>(), Reply::Appended { .. });
             self.wait(0);
         }
     }
@@ -180,10 +181,7 @@ fn a_takeover_without_room_for_a_doubtful_record_serves_reads_and_ends_after_a_t
         let disk = cluster.stepper.disk(cluster.id(BOOKIES[2]));
         disk.set_capacity(size(disk));
         let batch = Batch { producer: 0, first: 1, payloads: vec![vec![2; 250].into()] };
-        assert!(matches!(
-            cluster.ask(Action::Append { epoch: cluster.epoch, batch }),
-            Reply::Appended { lsn: 161, .. }
-        ));
+        assert_matches!(cluster.ask(Action::Append { epoch: cluster.epoch, batch }), Reply::Appended { lsn: 161, .. });
         // One of its two holders gets a new disk, which is full too.
         cluster.swap(BOOKIES[1], FakeDisk::default());
         let disk = cluster.stepper.disk(cluster.id(BOOKIES[1]));
@@ -192,7 +190,7 @@ fn a_takeover_without_room_for_a_doubtful_record_serves_reads_and_ends_after_a_t
         cluster.send(cluster.id(LOG), Request { log: 0, action: Action::Open(Claim::Reader) });
         cluster.wait(3);
 
-        assert!(matches!(cluster.ask(Action::Status), Reply::Status(status) if !status.open && status.epoch > 0));
+        assert_matches!(cluster.ask(Action::Status), Reply::Status(status) if !status.open && status.epoch > 0);
         assert_eq!(cluster.read(160), 1);
         assert_eq!(cluster.ask(Action::Read { from: 161, limit: 1 }), Reply::NotOpen);
         cluster.trim(120);
@@ -288,7 +286,7 @@ fn a_list_beyond_a_value_is_taken_over_repaired_and_trimmed() {
     let everything = consensus::rcs::message::Ask::Read(rls::admin::Lists::first_page());
     cluster.send(cluster.id(RCS), everything);
     let left = cluster.reply::<consensus::rcs::message::Ask>();
-    assert!(matches!(left, consensus::rcs::message::Answer::Range(range) if range.rows.len() == 1), "no page is left");
+    assert_matches!(left, consensus::rcs::message::Answer::Range(range) if range.rows.len() == 1, "no page is left");
 }
 
 #[test]

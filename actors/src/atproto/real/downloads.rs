@@ -101,7 +101,7 @@ impl Download {
                 None => is_last = true,
             }
         }
-        let date = Datetime::new(wall()).map(|now| now.to_string()).unwrap_or_default();
+        let date = Datetime::new(wall()).map_or_default(|now| now.to_string());
         let bytes = self.buffer[..self.buffer.len().min(request.bytes_max)].into();
         Ok(Chunk::Body { status: response.status().as_u16(), date, bytes, is_last })
     }

@@ -172,7 +172,7 @@ async fn status(http: &Http, asked: &RequestMessage<Subscribe>) -> Option<Done> 
         Err(HttpError::Status { status, .. }) if refusals.contains(&status) => false,
         Err(error) => return lost(error.to_string()),
     };
-    let time = Datetime::new(wall()).map(|now| now.to_string()).unwrap_or_default();
+    let time = Datetime::new(wall()).map_or_default(|now| now.to_string());
     Some(Done::Answered(asked.reply_to, ReplyMessage { id: asked.id, answer: request.reply(is_active, &time) }))
 }
 

@@ -48,7 +48,7 @@ pub struct Server {
 pub fn stream(address: &str, cursor: Option<u64>) -> Result<Uri, String> {
     let socket = address.replacen("http", "ws", usize::from(address.starts_with("http")));
     let socket = socket.trim_end_matches('/');
-    let cursor = cursor.map_or(String::new(), |cursor| format!("?cursor={cursor}"));
+    let cursor = cursor.map_or_default(|cursor| format!("?cursor={cursor}"));
     let uri = format!("{socket}/xrpc/com.atproto.sync.subscribeRepos{cursor}").parse::<Uri>().ok();
     let uri = uri.filter(|uri| socket.matches('/').count() == 2 && Target::of(uri).is_ok());
     uri.ok_or_else(|| format!("{address}: write wss://HOST or ws://HOST:PORT"))

@@ -121,7 +121,7 @@ pub(super) async fn read_against(
         }
         next = page.next;
         if std::io::stderr().is_terminal() {
-            eprint!("\r\x1b[K{}", next.map(|next| format!("reading the ledger: {next} records")).unwrap_or_default());
+            eprint!("\r\x1b[K{}", next.map_or_default(|next| format!("reading the ledger: {next} records")));
         }
     }
     History::join(pieces)

@@ -92,7 +92,7 @@ impl Page {
 }
 
 fn figures(sum: &Sum) -> String {
-    let legend = sum.legend().map(|legend| format!("<p class=gap>{legend}.</p>")).unwrap_or_default();
+    let legend = sum.legend().map_or_default(|legend| format!("<p class=gap>{legend}.</p>"));
     let figures = [
         (
             size(sum.cost.bytes),

@@ -113,7 +113,7 @@ fn is_exempt(list: &str, destination: &Uri) -> bool {
     let host = destination.host().unwrap_or_default().trim_matches(['[', ']', '.']).to_ascii_lowercase();
     let port = format!(":{}", destination.port_u16().unwrap_or(HTTPS_PORT));
     for entry in list.to_ascii_lowercase().split([',', ' ']) {
-        let name = entry.strip_suffix(&port).unwrap_or(entry).trim_matches(['[', ']', '*', '.']);
+        let name = entry.trim_suffix(&port).trim_matches(['[', ']', '*', '.']);
         let matches = match host.parse() {
             Ok(address) => is_in_network(address, name) == Some(true),
             Err(_) => host.strip_suffix(name).is_some_and(|start| start.is_empty() || start.ends_with('.')),

@@ -2,6 +2,7 @@
 
 use client::rig::{Rig, in_system};
 use contract::{Blob, Duration};
+use std::assert_matches;
 use std::net::SocketAddr;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -56,7 +57,7 @@ fn keys_are_written_compared_listed_and_deleted() {
         assert_eq!(client.delete(Keys::Prefix(blob("b/"))).await, Ok(60));
         assert_eq!(client.get("b/01").await, Ok(None));
         let empty = client.put("", "value").await.unwrap_err();
-        assert!(matches!(empty, Error::Invalid(_)), "{empty}");
+        assert_matches!(empty, Error::Invalid(_), "{empty}");
     });
 }
 
@@ -93,7 +94,7 @@ fn only_the_leader_describes_leases() {
             let retry = contract::calls::Retry { first: ttl, longest: ttl, deadline: None };
             client::Client::new(&cluster.alone(&cluster.nodes()[node % 3])).ask(ask, retry).await.unwrap()
         };
-        assert!(matches!(ask(leader + 1, Ask::Leases).await, Answer::NotLeader { .. }));
+        assert_matches!(ask(leader + 1, Ask::Leases).await, Answer::NotLeader { .. });
         assert_eq!(ask(leader, Ask::Leases).await, Answer::Leases(vec![lease.number()]));
         assert_eq!(ask(leader, Ask::Lease(lease.number() + 1)).await, Answer::Lease(None));
         let Answer::Lease(Some(status)) = ask(leader, Ask::Lease(lease.number())).await else { panic!("it runs") };
@@ -240,9 +241,9 @@ fn without_a_majority_requests_end_at_their_deadline() {
         let client = client.with_deadline(Duration::from_millis(800));
         let began = Instant::now();
         let write = client.put("key", "new").await.unwrap_err();
-        assert!(matches!(write, Error::Unknown(_)), "{write}");
+        assert_matches!(write, Error::Unknown(_), "{write}");
         let read = client.get("key").await.unwrap_err();
-        assert!(matches!(read, Error::Unavailable(_)), "{read}");
+        assert_matches!(read, Error::Unavailable(_), "{read}");
         assert!(read.to_string().contains("nothing listens there"), "{read}");
         assert!((1_600..3_000).contains(&began.elapsed().as_millis()), "{:?}", began.elapsed());
         rig.start_node(0);

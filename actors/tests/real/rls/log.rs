@@ -4,6 +4,7 @@ use client::rig::{Rig, in_system};
 use contract::Duration;
 use contract::calls::Retry;
 use rls::message::{Action, Claim, Reply, Request};
+use std::assert_matches;
 use std::sync::Arc;
 use stormproof_systems::rls::real::{Entry, Error, Holder, Log, Owner, blocking};
 
@@ -137,7 +138,7 @@ fn one_program_owns_a_log_and_readers_leave_it_alone() {
         // The first owner's request to open the log, which waited in a queue all the time.
         let late = Request { log: 0, action: Action::Open(Claim::New { owner: 1, after: 0 }) };
         let reply = client::Client::new(&rig.cluster().role("rls").unwrap()).ask(late, RETRY).await.unwrap();
-        assert!(matches!(reply, Reply::Replaced { .. }), "{reply:?}");
+        assert_matches!(reply, Reply::Replaced { .. });
         second.append("still second").await.unwrap();
         assert_eq!(all(&log).await, ["first", "still first", "second", "still second"]);
     });
@@ -178,19 +179,19 @@ fn errors_say_what_to_do() {
         let (short, long, last) = tokio::join!(short, long, last);
         assert_eq!((short, long, last), (Ok(1), Err(Error::TooLong(65_536)), Ok(2)));
         let none = Log::new(&rig.cluster(), 7).unwrap().open().await.unwrap_err();
-        assert!(matches!(&none, Error::Invalid(why) if why.contains("number 0")), "{none}");
+        assert_matches!(&none, Error::Invalid(why) if why.contains("number 0"), "{none}");
 
         let hasty = log.clone().with_deadline(Duration::from_millis(500)).open().await.unwrap();
         for bookie in 1..4 {
             rig.stop_node(bookie).await;
         }
         let error = hasty.append("nobody keeps it").await.unwrap_err();
-        assert!(matches!(error, Error::Unknown(_)), "{error}");
+        assert_matches!(error, Error::Unknown(_), "{error}");
         for server in SERVERS {
             rig.stop_node(server).await;
         }
         let error = log.with_deadline(Duration::from_millis(500)).read(1, 1).await.unwrap_err();
-        assert!(matches!(error, Error::Unavailable(_)), "{error}");
+        assert_matches!(error, Error::Unavailable(_), "{error}");
     });
 }
 
@@ -256,12 +257,12 @@ fn reads_fail_after_a_restore_until_the_program_starts_over() {
         // A position that a reader has stored may be from before the restore.
         let restarted = Log::new(&rig.cluster(), 0).unwrap();
         let owner = restarted.open().await.unwrap();
-        assert!(matches!(restarted.read(3, 1).await, Err(Error::Invalid(_))));
+        assert_matches!(restarted.read(3, 1).await, Err(Error::Invalid(_)));
         let lsn = owner.append("second").await.unwrap();
         let mut own = restarted.tail(lsn);
         assert_eq!(own.next().await.unwrap()[0].lsn, lsn);
         let stranger = Log::new(&rig.cluster(), 0).unwrap();
-        assert!(matches!(stranger.tail(lsn).next().await, Err(Error::Invalid(why)) if why.contains("`Tail::since`")));
+        assert_matches!(stranger.tail(lsn).next().await, Err(Error::Invalid(why)) if why.contains("`Tail::since`"));
         assert_eq!(stranger.tail(lsn).since(own.epoch().unwrap()).next().await.unwrap()[0].lsn, lsn);
     });
 }

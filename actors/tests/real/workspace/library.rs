@@ -5,6 +5,7 @@ use ::workspace::format::Status;
 use ::workspace::ledger::Unfit;
 use contract::Duration;
 use host::disk_fill::SmallDisk;
+use std::assert_matches;
 use std::collections::BTreeSet;
 use stormproof_systems::workspace;
 use stormproof_systems::workspace::real::{Error, Options, Workspace};
@@ -331,7 +332,7 @@ fn on_a_full_disk_reads_locks_and_the_removal_of_snapshots_go_on() {
     let workspace = Workspace::open_with(&path, short_timeout()).unwrap();
     assert!(workspace.verify().unwrap().iter().all(|checked| checked.found.is_ok()));
     let lock = workspace.lock("report").unwrap();
-    assert!(matches!(workspace.lock("report").err(), Some(Error::Contention(..))));
+    assert_matches!(workspace.lock("report").err(), Some(Error::Contention(..)));
     lock.release().unwrap();
     assert!(workspace.append(&long).is_err());
     assert!(workspace.restore("s").is_err());
@@ -355,7 +356,7 @@ fn the_kernel_says_whether_a_holder_in_another_container_runs() {
         std::fs::hard_link(&ticket, scratch.workspace().join("locks/report.lock")).unwrap();
         workspace.repair().unwrap();
         assert!(ticket.exists() && workspace.overview().unwrap().locks[0].alive);
-        assert!(matches!(workspace.lock("report").err(), Some(Error::Contention(..))));
+        assert_matches!(workspace.lock("report").err(), Some(Error::Contention(..)));
         drop(holder);
         assert!(workspace.lock("report").unwrap().recovered());
         workspace.repair().unwrap();
@@ -441,7 +442,7 @@ fn a_users_tables_in_the_projection_survive_a_rebuild() {
     workspace.append(&[event("a")]).unwrap();
     workspace.snapshot(Some("s")).unwrap();
     sqlite().execute_batch("CREATE TABLE events AS SELECT 1 AS id, 2 AS domain, 3 AS key").unwrap();
-    assert!(matches!(workspace.project(), Err(Error::Projection(_))));
+    assert_matches!(workspace.project(), Err(Error::Projection(_)));
     workspace.restore("s").unwrap();
     sqlite().execute_batch("ALTER TABLE events RENAME TO notes").unwrap();
     workspace.project().unwrap();

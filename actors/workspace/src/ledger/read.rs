@@ -164,9 +164,7 @@ fn page(turn: &mut Turn<'_>, paths: &Paths, file: &Opened, before: Stat, wanted:
 
 pub(super) fn watermarks(turn: &mut Turn<'_>, paths: &Paths) -> Step<Watermarks> {
     let path = &paths.watermark;
-    turn.part(path, |turn| {
-        Ok(turn.load(path, u64::MAX)?.map_or(Watermarks::default(), |bytes| Watermarks::parse(&bytes)))
-    })
+    turn.part(path, |turn| Ok(turn.load(path, u64::MAX)?.map_or_default(|bytes| Watermarks::parse(&bytes))))
 }
 
 /// Reads batches from the next `left` bytes; `sure` if all of those are settled.

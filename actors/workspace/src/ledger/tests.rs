@@ -8,6 +8,7 @@ use crate::paths::Paths;
 use component::shared::Process;
 use contract::{Disk, DiskError};
 use kit::FakeDisk;
+use std::assert_matches;
 
 const LEDGER: &str = "w/events.jsonl";
 const MARKS: &str = "w/events.watermark";
@@ -112,12 +113,12 @@ fn a_failed_sync_takes_the_batch_back() {
     let before = disk.bytes(LEDGER).to_vec();
     disk.fail("sync", LEDGER, 1, DiskError::Io);
     let error = write(&mut disk, Some(tail), &["b"]).unwrap_err();
-    assert!(matches!(error, Error::Disk(_)), "the batch is gone for good: {error}");
+    assert_matches!(error, Error::Disk(_), "the batch is gone for good: {error}");
     assert_eq!(disk.bytes(LEDGER), before);
 
     disk.fail("sync", LEDGER, 2, DiskError::Io);
     let error = write(&mut disk, None, &["b"]).unwrap_err();
-    assert!(matches!(error, Error::Unsettled(_)), "the truncation was not synced either: {error}");
+    assert_matches!(error, Error::Unsettled(_), "the truncation was not synced either: {error}");
     assert_eq!((keys(&mut disk, 1).unwrap().len(), disk.bytes(LEDGER)), (1, &*[&before, &b"{"[..]].concat()));
     disk.calls.clear();
     run(&mut disk, 1, |turn| catch_up(turn, &paths(), None)).unwrap();
@@ -127,7 +128,7 @@ fn a_failed_sync_takes_the_batch_back() {
 
     disk.fail("append", LEDGER, 1, DiskError::NoSpace);
     let error = write(&mut disk, None, &["b"]).unwrap_err();
-    assert!(matches!(error, Error::Disk(_)), "nothing was appended: {error}");
+    assert_matches!(error, Error::Disk(_), "nothing was appended: {error}");
     assert_eq!(disk.bytes(LEDGER), before, "a part of the line was written");
     assert_eq!(write(&mut disk, None, &["b"]).unwrap().first, 2);
 }
@@ -140,9 +141,9 @@ fn a_ledger_shorter_than_its_watermark_is_damaged_and_stays_as_it_is() {
     disk.change(LEDGER, |bytes| bytes.truncate(150));
     for boot in [1, 2] {
         let known = run(&mut disk, boot, |turn| catch_up(turn, &paths(), None));
-        assert!(matches!(known, Err(Error::LedgerDamaged(..))), "boot {boot}: {known:?}");
+        assert_matches!(known, Err(Error::LedgerDamaged(..)), "boot {boot}: {known:?}");
     }
-    assert!(matches!(keys(&mut disk, 1), Err(Error::LedgerDamaged(..))));
+    assert_matches!(keys(&mut disk, 1), Err(Error::LedgerDamaged(..)));
     assert_eq!(disk.bytes(LEDGER).len(), 150);
 }
 
@@ -153,8 +154,8 @@ fn rot_in_the_middle_is_found_by_readers_and_by_the_first_writer_of_a_boot() {
     let second = write(&mut disk, None, &["b"]).unwrap().tail.end as usize;
     write(&mut disk, None, &["c"]).unwrap();
     disk.change(LEDGER, |bytes| bytes[second - 30] ^= 1);
-    assert!(matches!(keys(&mut disk, 1), Err(Error::LedgerDamaged(_, at)) if (at as usize) < second));
-    assert!(matches!(run(&mut disk, 2, |turn| catch_up(turn, &paths(), None)), Err(Error::LedgerDamaged(..))));
+    assert_matches!(keys(&mut disk, 1), Err(Error::LedgerDamaged(_, at)) if (at as usize) < second);
+    assert_matches!(run(&mut disk, 2, |turn| catch_up(turn, &paths(), None)), Err(Error::LedgerDamaged(..)));
 }
 
 #[test]
@@ -167,7 +168,7 @@ fn a_ledger_that_was_replaced_is_looked_at_anew() {
             .cursor;
     replace(&mut disk, &batch::write(&[event("z")], 1, 0).unwrap().0);
     let begun = run(&mut disk, 1, |turn| read(turn, &paths(), Wanted { cursor, bytes: 100, known: None }));
-    assert!(matches!(begun, Err(Error::LedgerReplaced(_))), "{begun:?}");
+    assert_matches!(begun, Err(Error::LedgerReplaced(_)));
     assert_eq!(write(&mut disk, Some(tail), &["b"]).unwrap().first, 2);
     assert_eq!(keys(&mut disk, 1).unwrap(), ["z", "b"]);
 }
@@ -224,7 +225,7 @@ fn a_ledger_that_is_copied_in_loses_nothing_and_cursors_notice_another_history()
         let appended = write(&mut disk, Some(tail), &["!"]);
         assert!(disk.bytes(LEDGER).starts_with(&ledger_of(words)), "{words}");
         if words.len() < 2 {
-            assert!(matches!(appended, Err(Error::LedgerDamaged(..))), "acknowledged events are missing");
+            assert_matches!(appended, Err(Error::LedgerDamaged(..)), "acknowledged events are missing");
         } else {
             assert_eq!(keys(&mut disk, 1).unwrap().concat(), words.replace(' ', "") + "!");
         }
@@ -246,8 +247,8 @@ fn a_missing_ledger_is_not_an_empty_one() {
     write(&mut disk, None, &["a"]).unwrap();
     run(&mut disk, 1, |turn| Ok(turn.unlink(LEDGER)?)).unwrap();
     for _ in 0..2 {
-        assert!(matches!(keys(&mut disk, 1), Err(Error::LedgerDamaged(..))));
-        assert!(matches!(write(&mut disk, None, &["b"]), Err(Error::LedgerDamaged(..))));
+        assert_matches!(keys(&mut disk, 1), Err(Error::LedgerDamaged(..)));
+        assert_matches!(write(&mut disk, None, &["b"]), Err(Error::LedgerDamaged(..)));
     }
 }
 
@@ -257,8 +258,8 @@ fn events_that_do_not_fit_are_neither_cut_nor_salvaged_away() {
     for bytes in [windows, b"{\"eventId\":1,\"domain\":\"tx\"}\n".to_vec(), ledger_of("a b").repeat(2)] {
         let mut disk = disk();
         replace(&mut disk, &bytes);
-        assert!(matches!(write(&mut disk, None, &["c"]), Err(Error::LedgerDamaged(..))));
-        assert!(matches!(run(&mut disk, 1, |turn| salvage(turn, &paths())), Err(Error::LedgerDamaged(..))));
+        assert_matches!(write(&mut disk, None, &["c"]), Err(Error::LedgerDamaged(..)));
+        assert_matches!(run(&mut disk, 1, |turn| salvage(turn, &paths())), Err(Error::LedgerDamaged(..)));
         assert_eq!(disk.bytes(LEDGER), bytes);
     }
 }
@@ -269,7 +270,7 @@ fn a_batch_whose_sync_failed_is_written_again_before_it_is_settled() {
     let tail = write(&mut disk, None, &["a"]).unwrap().tail;
     disk.fail("sync", LEDGER, 1, DiskError::Io);
     disk.fail("truncate", LEDGER, 1, DiskError::Io);
-    assert!(matches!(write(&mut disk, Some(tail), &["b"]), Err(Error::Unsettled(_))));
+    assert_matches!(write(&mut disk, Some(tail), &["b"]), Err(Error::Unsettled(_)));
     disk.calls.clear();
     assert_eq!(run(&mut disk, 1, |turn| catch_up(turn, &paths(), None)).unwrap().last, 2);
     disk.calls.retain(|call| call.starts_with("write") || call.starts_with("sync"));

@@ -4,6 +4,7 @@
 use contract::codec::{self, BODY_MAX, CodecError, Frame, RecordAt, read_record};
 use contract::{ProcessId, Protocol};
 use std::alloc::{GlobalAlloc, Layout, System};
+use std::assert_matches;
 use std::sync::atomic::{AtomicUsize, Ordering};
 
 struct Counting;
@@ -51,7 +52,7 @@ fn a_short_input_that_claims_much_costs_little() {
         // On a 32-bit machine bincode reads 2^32 as 0: see `codec::decode`.
         let cut_to_none = usize::try_from(len).is_err() && len.trailing_zeros() >= usize::BITS;
         let cost = largest(|| {
-            assert!(matches!(codec::decode::<String>(&bytes), Err(CodecError::Invalid(_))));
+            assert_matches!(codec::decode::<String>(&bytes), Err(CodecError::Invalid(_)));
             for refused in [codec::decode::<Vec<u8>>(&bytes).err(), codec::decode::<Vec<[u64; 8]>>(&bytes).err()] {
                 assert_eq!(matches!(refused, Some(CodecError::Invalid(_))), !cut_to_none, "a claim of {len}");
             }

@@ -74,8 +74,7 @@ impl Input {
         let unit = self.unit;
         let stored =
             if self.last_stored > 0 { format!("the {unit}s before {unit} {line} are stored; ") } else { String::new() };
-        let flag =
-            retry.map(|token| format!(" with --retry {token}, which stores no record twice")).unwrap_or_default();
+        let flag = retry.map_or_default(|token| format!(" with --retry {token}, which stores no record twice"));
         let remedy = format!("{}\n  {stored}go on from {unit} {line}{flag}", failure.remedy).trim_start().to_owned();
         report(Failure { remedy, ..failure }, Some(line), retry, self.json)
     }

@@ -41,7 +41,7 @@ pub struct Job {
 impl Job {
     /// The program's name, for messages.
     pub fn program(&self) -> String {
-        self.command.first().map(|program| program.to_string_lossy().into_owned()).unwrap_or_default()
+        self.command.first().map_or_default(|program| program.to_string_lossy().into_owned())
     }
 }
 

@@ -15,8 +15,8 @@ use component::{Ctx, Request, Service};
 use contract::calls::Retry;
 use contract::{Duration, Halt};
 use serde::{Deserialize, Serialize};
+use std::assert_matches;
 use std::collections::BTreeMap;
-use std::convert::Infallible;
 use std::sync::Arc;
 use std::time::Instant;
 
@@ -53,7 +53,7 @@ struct Echo {
 impl Service for Echo {
     type Config = Config;
     type Heard = Request<Shout>;
-    type Timer = Infallible;
+    type Timer = !;
 
     fn boot(config: &Arc<Config>, _: &mut Ctx<'_, Self>) -> Result<Self, Halt> {
         Ok(Echo { config: Arc::clone(config), heard: BTreeMap::new() })
@@ -168,19 +168,19 @@ fn after_the_deadline_the_error_says_what_was_tried() {
         let client = Client::new(&rig.cluster());
         let silent = client.ask(Shout(1), retry(100, 500)).await.unwrap_err();
         assert!((500..1_500).contains(&began.elapsed().as_millis()), "{:?}", began.elapsed());
-        assert!(matches!(&silent, AskError::Unanswered(tried) if tried.nodes.len() == 2), "{silent}");
+        assert_matches!(&silent, AskError::Unanswered(tried) if tried.nodes.len() == 2, "{silent}");
         assert!(silent.to_string().contains("it did not reply"), "{silent}");
 
         let stranger =
             Cluster::new("other", rig.cluster().nodes().iter().map(|node| (node.name.clone(), node.address)));
         let refused = Client::new(&stranger).ask(Shout(1), retry(100, 300)).await.unwrap_err();
-        assert!(matches!(refused, AskError::Unreached(_)), "{refused}");
+        assert_matches!(refused, AskError::Unreached(_), "{refused}");
         assert!(refused.to_string().contains("another cluster"), "{refused}");
 
         rig.stop_node(0).await;
         rig.stop_node(1).await;
         let stopped = client.ask(Shout(1), retry(100, 300)).await.unwrap_err();
-        assert!(matches!(&stopped, AskError::Unreached(tried) if tried.nodes.len() == 2), "{stopped}");
+        assert_matches!(&stopped, AskError::Unreached(tried) if tried.nodes.len() == 2, "{stopped}");
         assert!(stopped.to_string().contains("nothing listens there"), "{stopped}");
     });
 }

@@ -7,6 +7,7 @@ use component::{Ctx, Reply, Request, Service, To};
 use contract::calls::Retry;
 use contract::{Duration, Halt};
 use serde::{Deserialize, Serialize};
+use std::assert_matches;
 use std::sync::Arc;
 
 /// Declares one version of a request and its reply.
@@ -123,7 +124,7 @@ const RETRY: Retry = Retry { first: LONG, longest: LONG, deadline: Some(LONG) };
 #[track_caller]
 fn assert_refused<T: std::fmt::Debug>(result: Result<T, AskError>, why: &str) {
     let error = result.expect_err("it is refused");
-    assert!(matches!(&error, AskError::Refused(text) if text.contains(why)), "{error}");
+    assert_matches!(&error, AskError::Refused(text) if text.contains(why), "{error}");
 }
 
 #[test]
@@ -149,7 +150,7 @@ fn a_reply_of_another_layout_is_not_misread() {
     in_system(async {
         let rig = Rig::start(&roles(), &[("old", 1)], &[]);
         let reply = Client::new(&rig.cluster()).ask(other_reply::Order::Add { key: 7, amount: 100 }, RETRY).await;
-        assert!(matches!(&reply, Err(AskError::Unreadable(why)) if why.contains("`Done` was written as")), "{reply:?}");
+        assert_matches!(&reply, Err(AskError::Unreadable(why)) if why.contains("`Done` was written as"));
     });
 }
 

@@ -14,7 +14,6 @@ use prometheus_client::encoding::{DescriptorEncoder, MetricEncoder, text};
 use prometheus_client::metrics::MetricType;
 use prometheus_client::metrics::exemplar::Exemplar;
 use prometheus_client::registry::Registry;
-use std::convert::Infallible;
 use std::fmt;
 use std::io;
 use std::net::SocketAddr;
@@ -77,7 +76,7 @@ async fn admit(stream: TcpStream, tls: Option<Credentials>, monitor: Arc<Monitor
 async fn serve(stream: impl AsyncRead + AsyncWrite + Unpin, monitor: Arc<Monitor>, registry: Arc<Registry>) {
     let answer = service_fn(|request: Request<Incoming>| {
         let response = respond(request.method(), request.uri().path(), &monitor, &registry);
-        async move { Ok::<_, Infallible>(response) }
+        async move { Ok::<_, !>(response) }
     });
     let connection = hyper::server::conn::http1::Builder::new()
         .timer(TokioTimer::new())

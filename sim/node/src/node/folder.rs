@@ -86,7 +86,7 @@ impl Folder {
         let failed = |error: io::Error| StartError::System(format!("cannot use {shown}: {error}"));
         make(path).map_err(failed)?;
         let lock = lock(path).map_err(failed)?.ok_or_else(|| {
-            let holder = holder(path).map_or(String::new(), |pid| format!(" by process {pid}"));
+            let holder = holder(path).map_or_default(|pid| format!(" by process {pid}"));
             StartError::InUse(format!("{shown} is in use{holder}: stop that node first, or run another one"))
         })?;
         let identity = identify(path, cluster, node).map_err(|flaw| StartError::Invalid(format!("{shown} {flaw}")))?;

@@ -18,7 +18,6 @@ use contract::{Duration, NodeId, ProcessId};
 use host::engine::StandIn;
 use host::node::cannot_listen;
 use host::{ExitStatus, Limits, LocalProcess, NodeConfig, Security};
-use std::convert::Infallible;
 use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::Instant;
@@ -173,7 +172,7 @@ async fn start_frontends(cluster: &Cluster, node: &str) -> Result<Vec<super::Run
 }
 
 /// The processes repair some damage as they start, so the checks begin after that.
-async fn watch_repairs(damage: Arc<Damage>, monitor: &Monitor) -> Infallible {
+async fn watch_repairs(damage: Arc<Damage>, monitor: &Monitor) -> ! {
     while damage.needs_check() && !monitor.has_booted() {
         sleep(SAMPLE_EVERY).await;
     }

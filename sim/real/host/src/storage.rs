@@ -342,7 +342,7 @@ impl Storage for DirStorage {
         let names = entries.iter().map(|entry| entry.file_name().to_string_lossy().into_owned());
         let mut names: Vec<String> = names.filter(|name| name != "." && name != "..").collect();
         if path == "." {
-            names.retain(|name| name.strip_suffix(".new").unwrap_or(name) != STAMP);
+            names.retain(|name| name.trim_suffix(".new") != STAMP);
         }
         names.sort();
         Ok(names)

@@ -202,7 +202,7 @@ impl FromStr for Address {
 }
 
 fn is_host_name(host: &str) -> bool {
-    let host = host.strip_suffix('.').unwrap_or(host);
+    let host = host.trim_suffix('.');
     let is_label = |label: &str| {
         let is_plain = label.bytes().all(|byte| byte.is_ascii_alphanumeric() || b"-_".contains(&byte));
         is_plain && (1..=LABEL_MAX).contains(&label.len())

@@ -11,6 +11,7 @@ use contract::message::ForChild;
 use contract::plan::Directory;
 use contract::{Addr, Duration, Payload, ProcessId, Protocol, codec};
 use serde::{Deserialize, Serialize};
+use std::assert_matches;
 use std::pin::Pin;
 use std::sync::atomic::{AtomicU16, Ordering};
 use std::sync::{Arc, Mutex};
@@ -76,7 +77,7 @@ impl Node {
         let mut expected = Vec::new();
         message.encode(&mut expected).unwrap();
         assert_eq!((delivery.from, delivery.trace), (ProcessId(from), Some(Trace(1))));
-        assert!(matches!(&delivery.content, Content::Bytes { body, .. } if *body == expected), "{delivery:?}");
+        assert_matches!(&delivery.content, Content::Bytes { body, .. } if *body == expected, "{delivery:?}");
     }
 
     async fn problem(&self) -> Problem {

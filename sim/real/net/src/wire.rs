@@ -142,7 +142,7 @@ pub(crate) fn announcement(from: ProcessId, to: ProcessId, body: Vec<u8>) -> Vec
 
 /// The bytes that go before a frame which belongs to the request `trace`; none if it belongs to no request.
 pub(crate) fn trace(from: ProcessId, to: ProcessId, trace: Option<Trace>) -> Vec<u8> {
-    trace.map_or_else(Vec::new, |Trace(number)| control(from, to, TRACE, number.to_le_bytes().to_vec()))
+    trace.map_or_default(|Trace(number)| control(from, to, TRACE, number.to_le_bytes().to_vec()))
 }
 
 /// The next frame, and the request to which it belongs.

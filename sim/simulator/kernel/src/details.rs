@@ -79,7 +79,7 @@ impl World {
 
     /// Takes the details since the last call. They are empty without [`World::keep_details`].
     pub fn take_details(&mut self) -> Details {
-        self.details.as_mut().map(std::mem::take).unwrap_or_default()
+        self.details.as_mut().map_or_default(std::mem::take)
     }
 
     /// Calls `values` only if details are kept.

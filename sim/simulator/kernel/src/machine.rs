@@ -142,7 +142,7 @@ impl Machine for ProcessHost<'_> {
     }
 
     fn inode_metadata(&mut self, inode: InodeId) -> InodeMetadata {
-        self.file_system_of(inode).map(|files| files.metadata(inode.number)).unwrap_or_default()
+        self.file_system_of(inode).map_or_default(|files| files.metadata(inode.number))
     }
 
     fn set_attributes(&mut self, inode: InodeId, attributes: Attributes, update: Update) {

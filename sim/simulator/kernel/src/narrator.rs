@@ -23,7 +23,7 @@ impl World {
 
     /// Removes and returns the notes of an event, in the order in which they were made.
     pub fn take_notes(&mut self, event: u64) -> Vec<Note> {
-        self.trace.notes.as_mut().map(|notes| notes.take(event)).unwrap_or_default()
+        self.trace.notes.as_mut().map_or_default(|notes| notes.take(event))
     }
 
     /// Adds a note to an event, and returns its position there unless it is not kept.

@@ -51,7 +51,7 @@ impl World {
 
     /// Every visible file of a node: path, length in bytes, and whether it is fully synced.
     pub fn files(&self, node: NodeId) -> Vec<(String, u64, bool)> {
-        self.nodes.get(node.0 as usize).map(|node| node.disk.survey()).unwrap_or_default()
+        self.nodes.get(node.0 as usize).map_or_default(|node| node.disk.survey())
     }
 
     /// The files on a node's disk now, as a `system.files` fact for oracles; `None` for a node without processes.
@@ -85,7 +85,7 @@ impl World {
         {
             let name = &plan.name;
             if !process.is_up() {
-                let why = lifecycle.halt.as_ref().map_or(String::new(), |why| format!(", which halted: {why}"));
+                let why = lifecycle.halt.as_ref().map_or_default(|why| format!(", which halted: {why}"));
                 lines.push(format!("{name} is down after incarnation {}{why}", process.incarnation));
             } else if process.busy_until > self.now {
                 let until = Time(process.busy_until);

@@ -151,7 +151,7 @@ fn harm_of(fact: &Fact) -> Option<Harm> {
         FAULT => Some(Harm::Disturbs),
         "system.exit" | "actor.ended" => Some(Harm::Tears),
         kind => {
-            let action = kind.strip_prefix("operator.")?.strip_suffix(".asked")?;
+            let action = kind.strip_circumfix("operator.", ".asked")?;
             Some(if REPLACING_ACTIONS.contains(&action) { Harm::Damages } else { Harm::Tears })
         }
     }

@@ -32,8 +32,8 @@ impl Oracle for Assertions {
 
     fn see(&mut self, fact: Assertion, seen: &Observed) -> Result<(), Violation> {
         let Assertion::Always { message, condition: false } = fact else { return Ok(()) };
-        let place = seen.mark.text("place").map(|place| format!(" at {place}")).unwrap_or_default();
-        let details = seen.mark.text("details").map(|details| format!(": {details}")).unwrap_or_default();
+        let place = seen.mark.text("place").map_or_default(|place| format!(" at {place}"));
+        let details = seen.mark.text("details").map_or_default(|details| format!(": {details}"));
         let facts = format!("the assertion {message:?} of process {} is false{place}{details}", seen.process.0);
         let violation = Self::broken("ALWAYS", &without_ids(seen.mark.text("shape").unwrap_or(&message)), facts);
         Err(violation.about("id", Value::from_iter(ids_in(&message).chain(ids_in(&details)))))

@@ -70,7 +70,7 @@ impl Counter {
                 Some((key.clone(), Request::Add { amount, earlier_reads: tally.reads.len() }))
             }
             "sum" => {
-                let acked = self.keys.get(&input).map(|tally| tally.acked).unwrap_or_default();
+                let acked = self.keys.get(&input).map_or_default(|tally| tally.acked);
                 let additions = self.keys.get(&input).map_or(0, |tally| tally.additions.count());
                 Some((input, Request::Sum { acked, additions }))
             }

@@ -160,7 +160,7 @@ fn unwrapped(text: &str, run: &Run, depth: usize) -> String {
 
 /// The name of a node stands for its process `main`.
 pub(crate) fn without_main(process: &str) -> &str {
-    process.strip_suffix("/main").unwrap_or(process)
+    process.trim_suffix("/main")
 }
 
 /// The text with a line for each item of a value that is longer than `width`.

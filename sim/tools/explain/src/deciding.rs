@@ -188,7 +188,7 @@ impl Curve {
         let deed = event.effects.iter().find(|effect| !effect.taken_back && crate::model::matters(effect));
         let deed = deed
             .filter(|_| event.what != What::Crash)
-            .map_or(String::new(), |effect| format!(" ({:.100})", effect.words(run)));
+            .map_or_default(|effect| format!(" ({:.100})", effect.words(run)));
         let at = Time(event.at);
         let process = run.place(event);
         [format!("Event {number} decides, at {at}: {process} {}{deed}.", phrase(run, event)), evidence]

@@ -152,7 +152,7 @@ fn differ(here: &Run, one: usize, there: &Run, two: usize) -> Option<(&'static s
             let words = |run: &Run, effect: Option<&Effect>| {
                 let Some(effect) = effect else { return "nothing more".to_owned() };
                 let time = effect.until.checked_sub(effect.at).filter(|time| *time > 0);
-                let took = time.map(|time| format!(", in {}", rounded(time))).unwrap_or_default();
+                let took = time.map_or_default(|time| format!(", in {}", rounded(time)));
                 format!("{} at {}{took}", effect.words(run), Time(effect.at))
             };
             return Some((part_of(mine.or(other)), words(here, mine), words(there, other)));
@@ -213,7 +213,7 @@ pub fn phrase(run: &Run, event: &Event) -> String {
     };
     let way = || event.message.as_ref().map(|message| rounded(event.at.saturating_sub(message.sent)));
     let is_action = event.window.is_some_and(|window| run.windows[window].action().is_some());
-    let window = event.window.map(|window| run.windows[window].name(run)).unwrap_or_default();
+    let window = event.window.map_or_default(|window| run.windows[window].name(run));
     match event.what {
         What::Deliver => format!("{} after {}{}", message("receives"), way().unwrap_or_default(), delayed(run, event)),
         What::Drop if !event.met.is_empty() => format!("{}: {}", message("never gets"), met(event)),

@@ -187,13 +187,13 @@ fn words(change: &Change, drawn: &Drawn, run: &Run) -> String {
     match change {
         Change::Message { slot, identity } => {
             let met = run.events.iter().find(|it| it.message.as_ref().is_some_and(|it| it.identity == *identity));
-            let which = met.map(|event| crate::difference::phrase(run, event)).unwrap_or_default();
+            let which = met.map_or_default(|event| crate::difference::phrase(run, event));
             let place = met.map_or("nobody", |event| run.place(event));
             format!("the same seed with one message spared from {}: {place} {which}", kind(slot))
         }
         Change::Occurrence { slot, occurrence } => {
             let window = run.windows.iter().find(|it| it.slot == *slot && it.occurrence == *occurrence);
-            let which = window.map(|it| format!("{} at {}", it.name(run), Time(it.from))).unwrap_or_default();
+            let which = window.map_or_default(|it| format!("{} at {}", it.name(run), Time(it.from)));
             format!("the same seed without {which}")
         }
         Change::Slot(slot) => format!("the same seed without {}", kind(slot)),

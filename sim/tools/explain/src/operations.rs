@@ -41,5 +41,5 @@ pub(crate) fn of(run: &Run, world: &World) -> Vec<Operation> {
 
 /// An empty list is how a history says that there is no value.
 fn field(fact: &Fact, name: &str) -> String {
-    fact.get(name).filter(|value| **value != Value::List(Vec::new())).map(Value::to_string).unwrap_or_default()
+    fact.get(name).filter(|value| **value != Value::List(Vec::new())).map_or_default(Value::to_string)
 }

@@ -269,7 +269,7 @@ fn shown_event<'a>(run: &'a Run, slice: Option<&Slice>, index: usize, caption: O
     let event = &run.events[index];
     let text = caption.and_then(|caption| caption.text.as_deref()).unwrap_or(&event.text);
     let effect = |(nth, effect)| shown_effect(run, effect, caption.and_then(|caption| caption.effects.get(&nth)));
-    let because = slice.map(|slice| &*slice.because[index]).unwrap_or_default();
+    let because = slice.map_or_default(|slice| &*slice.because[index]);
     let message = event.message.as_ref();
     let shown = ShownEvent {
         n: event.number,

@@ -194,7 +194,7 @@ fn sentence(run: &Run, plan: &Plan, blame: Option<Blame>) -> String {
     let verdict = &run.verdict;
     let oracle = verdict.oracle.as_deref().unwrap_or("the run");
     let when = run.verdict.evidence.iter().filter_map(|number| run.index(*number)).max();
-    let when = when.map_or(String::new(), |index| format!(" at {}", Time(run.events[index].at)));
+    let when = when.map_or_default(|index| format!(" at {}", Time(run.events[index].at)));
     let end = Time(verdict.virtual_time);
     if let Some(blame) = blame.filter(|blame| *blame != Blame::Program) {
         return format!("Stopped at {end} by {}.", blame.culprit());

@@ -84,7 +84,7 @@ pub(crate) fn of_event(course: &Course, start: Engine, run: &Run, event: usize) 
     let site = Site {
         event,
         deed: effect.map_or_else(|| crate::difference::phrase(run, it), |effect| effect.words(run)),
-        lines: effect.map(|effect| lines(Symbols::default().of(&effect.origin))).unwrap_or_default(),
+        lines: effect.map_or_default(|effect| lines(Symbols::default().of(&effect.origin))),
         changes: changed(course, start, run, affected),
     };
     (!site.changes.is_empty()).then_some(site)

@@ -28,7 +28,7 @@ pub fn tie(run: &mut Run, world: &World, touches: &[Firing]) {
     }
     let of = |identity: &u64| by_message.get(identity).cloned().unwrap_or_default();
     for (index, event) in run.events.iter_mut().enumerate() {
-        event.met = event.message.as_ref().map(|message| of(&message.identity)).unwrap_or_default();
+        event.met = event.message.as_ref().map_or_default(|message| of(&message.identity));
         // Copies of a message share its identity, and a later one can meet a fault that begins after this event.
         event.met.retain(|window| run.windows[*window].event < index);
         for effect in &mut event.effects {

@@ -83,7 +83,7 @@ impl Hub {
             None => self.answer((words[0], words[1]), header("authorization"), body),
         };
         if !self.hangs_up() {
-            let (answer, headers) = (answer.to_string(), refusal.map(|refusal| refusal.headers).unwrap_or_default());
+            let (answer, headers) = (answer.to_string(), refusal.map_or_default(|refusal| refusal.headers));
             let length = answer.len();
             let head = format!("HTTP/1.1 {status} -\r\n{headers}connection: close\r\ncontent-length: {length}\r\n\r\n");
             stream.write_all((head + &answer).as_bytes()).unwrap();

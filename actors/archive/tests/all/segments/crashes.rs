@@ -6,6 +6,7 @@ use archive::segment::{Builder, Folder, Message, Segment, SegmentError, SegmentI
 use contract::disk::Storage;
 use contract::{Disk, DiskError, Open};
 use kit::FakeDisk;
+use std::assert_matches;
 
 /// Opens the archive after a crash. Every segment in it must be complete.
 fn recover(disk: &mut FakeDisk) -> Result<Vec<SegmentId>, String> {
@@ -93,7 +94,7 @@ fn a_write_that_failed_can_be_repeated() {
         let (store, _) = Folder::open("archive", Planted::default(), &mut Disk::new(&mut disk)).unwrap();
         disk.fail(call, path, 1, DiskError::NoSpace);
         let failed = store.write(&sealed, &mut Disk::new(&mut disk)).unwrap_err();
-        assert!(matches!(failed, SegmentError::Disk { error: DiskError::NoSpace, .. }), "{failed}");
+        assert_matches!(failed, SegmentError::Disk { error: DiskError::NoSpace, .. }, "{failed}");
         // It gives the space back.
         assert_eq!(disk.paths().into_iter().find(|path| path.contains("-segment-")), None);
         let written = store.write(&sealed, &mut Disk::new(&mut disk)).unwrap();

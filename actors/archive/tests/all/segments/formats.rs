@@ -10,6 +10,7 @@ use archive::segment::{Config, Dictionary, Manifest, Message, Sealed, Subject, U
 use atproto::wire::Frame;
 use component::Settings;
 use proptest::prelude::{ProptestConfig, any, prop, proptest};
+use std::assert_matches;
 
 fn sealed() -> Sealed {
     builder(narrow(), &stream().messages).seal(Some(&dictionary())).unwrap()
@@ -61,7 +62,7 @@ proptest! {
             let mut frame = b"\xa1\x62op\x02\x58".to_vec();
             frame.push(bytes.len() as u8);
             frame.extend(bytes);
-            assert!(matches!(Frame::decode(&frame), Ok(Frame::Unknown(_))));
+            assert_matches!(Frame::decode(&frame), Ok(Frame::Unknown(_)));
             stream.push(Message { seq, time_us, bytes: frame });
         }
         let mut builder = archive::segment::Builder::new(Config { segment_shards: 1, ..Config::default() }, 1, 0);

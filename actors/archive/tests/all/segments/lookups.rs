@@ -4,6 +4,7 @@ use crate::segments::stream::{Archive, DIDS, FIRST, FIRST_RECORD, START, builder
 use archive::planted::Planted;
 use archive::segment::{AddError, Config, Found, Message, Segment, SegmentError, Subject};
 use contract::Disk;
+use std::assert_matches;
 
 fn messages(found: Vec<Found>) -> Vec<Message> {
     found.into_iter().map(|found| found.message).collect()
@@ -119,7 +120,7 @@ fn a_lookup_in_a_damaged_cluster_says_so() {
     }
     for did in DIDS {
         let found = archive.segment.record(did, "app.bsky.feed.post/1", &mut Disk::new(&mut archive.disk));
-        assert!(matches!(found, Err(SegmentError::Damaged(_))), "{found:?}");
+        assert_matches!(found, Err(SegmentError::Damaged(_)));
     }
 }
 
@@ -138,6 +139,6 @@ fn messages_that_do_not_belong_there_are_refused() {
     let message = |seq, bytes: &[u8]| Message { seq, time_us: 0, bytes: bytes.to_vec() };
     let lost = builder.add(message(FIRST + 3, &stream[2].bytes));
     assert_eq!(lost, Err(AddError::Seq { next: FIRST + 2, seq: FIRST + 3 }));
-    assert!(matches!(builder.add(message(FIRST + 2, b"no frame")), Err(AddError::Frame(_))));
+    assert_matches!(builder.add(message(FIRST + 2, b"no frame")), Err(AddError::Frame(_)));
     builder.add(message(FIRST + 2, &stream[2].bytes)).unwrap();
 }

@@ -22,6 +22,7 @@ use contract::cell::blueprint;
 use contract::plan::Directory;
 use contract::{Blob, Disk, Duration, ProcessId};
 use kit::FakeDisk;
+use std::assert_matches;
 use std::sync::Arc;
 
 const PATH: &str = "app.bsky.feed.post/1";
@@ -288,7 +289,7 @@ fn a_damaged_file_hides_only_its_shard() {
         let (seen, missing) = archive.stream();
         assert_eq!(seen, intact);
         assert_eq!(missing.into_iter().flat_map(|(first, last)| first..=last).collect::<Vec<_>>(), lost);
-        assert!(matches!(archive.ask(&Read::Proof { seq: intact[0] }).what, What::Proof(Some(_))));
+        assert_matches!(archive.ask(&Read::Proof { seq: intact[0] }).what, What::Proof(Some(_)));
         assert_eq!(archive.ask(&Read::Proof { seq: lost[0] }).missing, [(lost[0], lost[0])]);
 
         // Both shards honour deletions, also after the log has dropped them.

@@ -7,6 +7,7 @@ use contract::{Disk, DiskError, FileProtocol};
 use kit::disk::FakeDisk;
 use log::Failure;
 use proptest::prelude::{any, proptest};
+use std::assert_matches;
 use std::collections::BTreeSet;
 
 const CONFIG: Config = Config { log: "tombstones", file_bytes: 4_096, spare_entries: 8 };
@@ -94,7 +95,7 @@ fn a_log_with_a_rotten_deletion_is_refused() {
     disk.change(&file, |bytes| bytes[10] ^= 1);
     disk.process_crash();
     let opened = Tombstones::open(CONFIG, 1, PlainEpochs::new(100), &mut Disk::new(&mut disk));
-    assert!(matches!(opened, Err(Failure::Damaged { .. })), "a deletion that is not known would be served");
+    assert_matches!(opened, Err(Failure::Damaged { .. }), "a deletion that is not known would be served");
 }
 
 #[test]

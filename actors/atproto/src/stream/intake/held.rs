@@ -233,7 +233,7 @@ impl Held {
     /// The held accounts that have changed since the last call.
     pub(super) fn changes(&mut self) -> Stored {
         let Some(changed) = self.changed.replace(BTreeSet::new()) else { return self.all() };
-        let start = |did: &String| (did.clone(), self.lanes.get(did).map(Lane::start).unwrap_or_default());
+        let start = |did: &String| (did.clone(), self.lanes.get(did).map_or_default(Lane::start));
         Stored { is_partial: true, starts: changed.iter().map(start).collect() }
     }
 

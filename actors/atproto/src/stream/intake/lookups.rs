@@ -151,7 +151,7 @@ impl Intake {
             self.lookups.replied = ctx.now();
             let home = document.and_then(|document| question.home(&document));
             // The last server of a removed account may still announce its deletion.
-            let removed = || (String::new(), self.identity(did).map(|(_, server)| server.clone()).unwrap_or_default());
+            let removed = || (String::new(), self.identity(did).map_or_default(|(_, server)| server.clone()));
             let (key, server) = home.filter(|(_, server)| server.len() <= ADDRESS_BYTES_MAX).unwrap_or_else(removed);
             if self.config.planted.has(Defect::KeepsFirstKey) && self.identity(did).is_some() {
                 // The first key stays.

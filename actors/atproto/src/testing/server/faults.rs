@@ -184,7 +184,7 @@ impl Server {
         ctx.emit(Fact::WentBack { server: address(self.config.index) });
         self.write(vec![Entry::Closed(self.outlet.connections())], ctx)?;
         // A restore takes time, so what follows it has a later date.
-        let time = Datetime::new(ctx.wall().0 / 1_000 - 1_000).map(|date| date.to_string()).unwrap_or_default();
+        let time = Datetime::new(ctx.wall().0 / 1_000 - 1_000).map_or_default(|date| date.to_string());
         let mut lost = self.outlet.clone();
         for _ in 0..=ctx.random_below(3) {
             let seq = lost.seq() + 1;

@@ -1,6 +1,7 @@
 //! Streams that the reference relay is tested with, and single commits of early 2025. They are JSON and become messages
 //! here.
 
+use std::assert_matches;
 use std::collections::BTreeMap;
 
 use atproto::identity::key::PublicKey;
@@ -63,7 +64,7 @@ fn a_real_sync_is_valid() {
     let syncs: Vec<_> = frames
         .filter_map(|frame| if let Frame::Sync(event) = frame { Some(verify_sync(&event, &key)) } else { None })
         .collect();
-    assert!(matches!(syncs[..], [Ok(_)]), "{syncs:?}");
+    assert_matches!(syncs[..], [Ok(_)]);
 }
 
 /// They have no `prevData`. One bridge left out nodes that cannot be spared.

@@ -1,5 +1,6 @@
 //! The tree of records: the protocol's published cases, and random trees against a map.
 
+use std::assert_matches;
 use std::collections::{BTreeMap, BTreeSet};
 
 use atproto::wire::Cid;
@@ -176,5 +177,5 @@ fn repeated_nodes_cannot_exhaust_a_consumer() {
     let paths: Vec<String> = (100..1_000).step_by(5).map(|number| format!("a/{number}y")).collect();
     let deleted = |path| RecordOp { action: Action::Delete, path, cid: None, prev: Some(record) };
     let ops: Vec<RecordOp<'_>> = paths.iter().map(|path| deleted(path)).collect();
-    assert!(matches!(undo(&nodes, root, &ops), Err(InversionError::Tree(MstError::Missing(_)))));
+    assert_matches!(undo(&nodes, root, &ops), Err(InversionError::Tree(MstError::Missing(_))));
 }

@@ -5,6 +5,7 @@ use crate::planted::{Defect, Planted};
 use crate::rcs::message::{Answer, Done, Keys, Operation, OperationId, Read, Refusal, Step, Transaction, Watch};
 use crate::rcs::{Command, Limits};
 use proptest::test_runner::{Config, RngSeed};
+use std::assert_matches;
 
 /// A store with a session, a lease that was renewed once, and two revisions.
 fn store(defects: &[Defect]) -> Store {
@@ -106,7 +107,7 @@ fn transact(store: &mut Store, limits: Limits, step: Step) -> Applied {
 fn a_value_that_exceeds_a_record_is_taken_only_by_a_wide_transaction_and_survives_a_snapshot() {
     let (mut store, limits) = (store(&[]), Limits::default());
     let put = || Step::Put { key: vec![1].into(), value: vec![7; 1_500_000].into(), lease: 0 };
-    assert!(matches!(transact(&mut store, limits, put()).answer, Some(Answer::Refused(Refusal::Invalid(_)))));
+    assert_matches!(transact(&mut store, limits, put()).answer, Some(Answer::Refused(Refusal::Invalid(_))));
     assert_eq!(transact(&mut store, limits.wide(), put()).changed.len(), 1);
     let pages = store.pages(1 << 16);
     assert!(Store::restore(Planted::default(), &pages[..pages.len() - 1]).is_err());

@@ -53,7 +53,7 @@ impl Bindings {
             None => ("", transaction),
         };
         let (then, otherwise) = changes.split_once(';').unwrap_or((changes, ""));
-        let otherwise = otherwise.strip_prefix(" else").unwrap_or(otherwise);
+        let otherwise = otherwise.trim_prefix(" else");
         let steps = |list| items(list).map(|step| self.step(step)).collect();
         let compare = items(compare).map(|comparison| self.comparison(comparison)).collect();
         Transaction { compare, then: steps(then), otherwise: steps(otherwise) }

@@ -73,7 +73,7 @@ pub(super) fn words(text: &'static str) -> Vec<&'static str> {
 
 /// The items of a list, which may be empty.
 pub(super) fn items(list: &'static str) -> impl Iterator<Item = &'static str> {
-    list.split(',').map(|item| item.strip_prefix(' ').unwrap_or(item)).filter(|item| !["", "nothing"].contains(item))
+    list.split(',').map(|item| item.trim_prefix(' ')).filter(|item| !["", "nothing"].contains(item))
 }
 
 impl fmt::Debug for Step {

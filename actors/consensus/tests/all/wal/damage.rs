@@ -5,6 +5,7 @@ use consensus::raft::{Entry, Position};
 use consensus::wal::message::{Answer, Ask, Task, Write};
 use contract::Duration;
 use proptest::prelude::{Just, Strategy, any, prop_oneof, proptest};
+use std::assert_matches;
 
 /// One step of a random history.
 #[derive(Clone, Debug)]
@@ -57,7 +58,7 @@ struct Written {
 
 impl Written {
     fn last(&self) -> Position {
-        self.log.last().map_or(Position::default(), |entry| entry.at)
+        self.log.last().map_or_default(|entry| entry.at)
     }
 
     /// The next write, with its snapshot's index.
@@ -96,7 +97,7 @@ fn run(steps: &[Step]) -> (Rig, Written) {
         match (written.step(step), step) {
             (Some((write, index)), _) => {
                 seq += 1;
-                for (page, data) in (0..).zip(index.map(pages).unwrap_or_default()) {
+                for (page, data) in (0..).zip(index.map_or_default(pages)) {
                     rig.ask(Ask::Stage { seq, page, data }).unwrap();
                 }
                 assert_eq!(saved(rig.ask(Ask::Save { seq, task: Task::Write(write) }).unwrap()), [seq]);
@@ -138,7 +139,7 @@ proptest! {
         let held = rig.restart();
         if held.disk != before.disk {
             // Only an unreadable sector can contain parts of both a record and the seal after it.
-            assert!(matches!(damage, Damage::Spoil), "{damage:?} makes no new disk");
+            assert_matches!(damage, Damage::Spoil, "{damage:?} makes no new disk");
             assert_eq!((held.hard.term, held.last, held.snapshot), (0, 0, None));
             return Ok(());
         }

@@ -5,6 +5,7 @@ use consensus::raft::{Configuration, MemberId};
 use consensus::wal::Config;
 use consensus::wal::message::{Answer, Ask, Founding, Held, Task, Write};
 use contract::{DiskError, Duration};
+use std::assert_matches;
 
 fn founding(cluster: u64) -> Founding {
     let voters = [MemberId { slot: 1, disk: 9 }].into();
@@ -97,7 +98,7 @@ fn a_page_too_far_ahead_is_not_confirmed() {
     let page = || Ask::Stage { seq: 2, page: 0, data: pages(1)[0].clone() };
     assert!(rig.ask(page()).unwrap().is_empty());
     rig.write(1, append(1, 1..=1));
-    assert!(matches!(rig.ask(page()).unwrap()[..], [(_, Answer::Staged)]));
+    assert_matches!(rig.ask(page()).unwrap()[..], [(_, Answer::Staged)]);
 }
 
 #[test]

@@ -6,7 +6,6 @@ use crate::testing::oracles::confirmed::Fact;
 use crate::testing::workload::payload;
 use component::{Ctx, Reply, Service, To};
 use contract::{Halt, Wall, mark};
-use std::convert::Infallible;
 use std::sync::Arc;
 
 /// The longest payload: every setting of `record_bytes_max` admits it.
@@ -26,7 +25,7 @@ pub(crate) struct Put;
 impl Service for Put {
     type Config = Config;
     type Heard = Reply<Ingest>;
-    type Timer = Infallible;
+    type Timer = !;
 
     fn boot(config: &Arc<Config>, ctx: &mut Ctx<'_, Self>) -> Result<Self, Halt> {
         // As in the client library, ids count up from a random number.

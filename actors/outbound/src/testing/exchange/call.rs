@@ -151,7 +151,7 @@ impl Call {
         }
         let mut text = String::new();
         for line in reply.split(|byte| *byte == b'\n') {
-            let json: Value = serde_json::from_slice(line.strip_prefix(b"data:").unwrap_or(line)).unwrap_or_default();
+            let json: Value = serde_json::from_slice(line.trim_prefix(b"data:")).unwrap_or_default();
             text.extend(TEXTS.iter().find_map(|path| json.pointer(path)?.as_str()));
         }
         text.into_bytes()

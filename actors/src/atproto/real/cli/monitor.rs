@@ -119,7 +119,7 @@ fn summary(hosts: &[Host], earlier: Option<&Vec<Host>>, seconds: f64) -> String 
         };
         hosts.iter().map(new).sum::<u64>() as f64 / seconds
     });
-    let rate = rate.map_or(String::new(), |rate| format!("{rate:.0} events/s, "));
+    let rate = rate.map_or_default(|rate| format!("{rate:.0} events/s, "));
     format!("{rate}{open} of {} servers connected, {accounts} accounts, {refused} events refused", hosts.len())
 }
 

@@ -131,7 +131,7 @@ fn event_json(event: &AccountFinding) -> serde_json::Value {
 
 fn date(ms: u64) -> String {
     let micros = i64::try_from(ms).unwrap_or(0).saturating_mul(1_000);
-    Datetime::new(micros).map_or_else(String::new, |date| date.to_string())
+    Datetime::new(micros).map_or_default(|date| date.to_string())
 }
 
 fn count(found: &Found, is_counted: impl Fn(&str) -> bool) -> u64 {

@@ -26,7 +26,6 @@ use hyper::header::{self, HeaderValue};
 use hyper::service::service_fn;
 use hyper::{Request, Response, StatusCode};
 use hyper_util::rt::{TokioIo, TokioTimer};
-use std::convert::Infallible;
 use std::sync::Arc;
 use std::time::Duration;
 use tokio::net::{TcpListener, TcpStream};
@@ -87,7 +86,7 @@ async fn connection(front: Arc<Front>, stream: TcpStream, permit: Arc<OwnedSemap
     let service = service_fn(move |mut request: Request<Incoming>| {
         request.extensions_mut().insert(Arc::clone(&permit));
         let front = Arc::clone(&front);
-        async move { Ok::<_, Infallible>(respond(&front, request).await) }
+        async move { Ok::<_, !>(respond(&front, request).await) }
     });
     let connection = hyper::server::conn::http1::Builder::new()
         .timer(TokioTimer::new())

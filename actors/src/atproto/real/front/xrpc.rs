@@ -257,7 +257,7 @@ fn hostname(body: &[u8]) -> Result<String, Refusal> {
 
 /// Anybody may ask an open relay, so the server must have a public name.
 fn public_server(hostname: &str) -> Result<String, Refusal> {
-    let hostname = hostname.trim_start_matches("https://").trim_end_matches('/');
+    let hostname = hostname.trim_prefix("https://").trim_end_matches('/');
     let is_name =
         |name: &str| name.contains('.') && name.chars().all(|c| c.is_ascii_alphanumeric() || "-.".contains(c));
     // The last part of an IP address is a number.

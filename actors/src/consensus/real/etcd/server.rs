@@ -10,7 +10,6 @@ use hyper::server::conn::http2;
 use hyper::service::service_fn;
 use hyper_util::rt::{TokioExecutor, TokioIo, TokioTimer};
 use std::collections::BTreeMap;
-use std::convert::Infallible;
 use std::io;
 use std::net::SocketAddr;
 use std::path::PathBuf;
@@ -206,9 +205,7 @@ impl Port {
                 } else {
                     Err(tonic::Status::permission_denied(NOT_OWNER))
                 };
-                Ok::<_, Infallible>(
-                    response.unwrap_or_else(tonic::Status::into_http).map(|body| Counted { body, memory }),
-                )
+                Ok::<_, !>(response.unwrap_or_else(tonic::Status::into_http).map(|body| Counted { body, memory }))
             }
         });
         let mut http = http2::Builder::new(TokioExecutor::new());

@@ -70,7 +70,7 @@ impl Bucket {
         let announces_expiry = header("x-amz-expiration").is_some_and(|value| value.contains("expiry-date"));
         let has_versions = header("x-amz-version-id").is_some_and(|version| version != "null");
         let lifecycle = lifecycle(&client).await;
-        let prefix = self.listed_prefix().map_or(String::new(), |prefix| format!("{prefix}/"));
+        let prefix = self.listed_prefix().map_or_default(|prefix| format!("{prefix}/"));
         let rules = || lifecycle.iter().flat_map(|lifecycle| &lifecycle.rule).filter(|rule| rule.touches(&prefix));
         let archives = |transition: &Transition| ARCHIVE_CLASSES.contains(&transition.storage_class.as_str());
         let expires = rules().any(|rule| rule.expiration.days.is_some() || rule.expiration.date.is_some());

@@ -27,7 +27,7 @@ impl Meter {
     fn show(&mut self, Progress { done, of }: Progress) {
         if self.shown.elapsed() > Duration::from_secs(1) && io::stderr().is_terminal() {
             self.shown = Instant::now();
-            let of = of.map_or(String::new(), |of| format!(" of {}", of >> 20));
+            let of = of.map_or_default(|of| format!(" of {}", of >> 20));
             eprintln!("{}: {}{of} MiB", self.what, done >> 20);
         }
     }

@@ -79,7 +79,7 @@ pub(super) fn hints(file: Option<&Path>) -> Result<Vec<String>, Failure> {
 }
 
 fn unreadable(file: &Path, ReadError { line, message }: &ReadError, remedy: &str) -> Failure {
-    let line = line.map(|line| format!(":{line}")).unwrap_or_default();
+    let line = line.map_or_default(|line| format!(":{line}"));
     Failure { code: USAGE, error: format!("{}{line}: {message}", file.display()), remedy: remedy.to_owned() }
 }
 

@@ -25,7 +25,7 @@ pub(super) fn is_padding(character: char) -> bool {
 /// A cell without its padding. The `csv` crate leaves the quotes of `a, "b"` in place, because they follow a space.
 pub(super) fn trim(cell: &str) -> &str {
     let text = cell.trim_matches(is_padding);
-    let unquoted = text.strip_prefix('"').and_then(|rest| rest.strip_suffix('"'));
+    let unquoted = text.strip_circumfix('"', '"');
     unquoted.filter(|inner| cell.starts_with(is_padding) && !inner.contains('"')).map_or(text, str::trim)
 }
 

@@ -100,7 +100,7 @@ pub(super) fn broken(why: impl Display) -> Error {
 /// Turns the error code of a response into an error.
 pub(super) fn check(code: i16, text: Option<&StrBytes>) -> Result<(), Error> {
     let Some(error) = ResponseError::try_from_code(code) else { return Ok(()) };
-    Err(Error::Refused(error, text.map(ToString::to_string).unwrap_or_default()))
+    Err(Error::Refused(error, text.map_or_default(ToString::to_string)))
 }
 
 /// A response that says how long the broker will read nothing from this connection, because a quota is exceeded.

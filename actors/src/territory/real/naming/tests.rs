@@ -11,6 +11,7 @@ use consensus::rcs::command::Command;
 use consensus::rcs::limits::Limits;
 use consensus::rcs::message::{Answer, Done, Operation, OperationId, Read};
 use consensus::rcs::store::Store;
+use std::assert_matches;
 use std::cell::{Cell, RefCell};
 use std::collections::{BTreeMap, BTreeSet};
 use std::pin::pin;
@@ -182,7 +183,7 @@ fn edges_that_reach_a_restored_graph_get_their_names_back() {
     model.restore(0);
     assert!(finish(super::confirm(&model, assigned.end)).is_err(), "no further change is sent");
     model.with_edges.borrow_mut().extend(&assigned.vertices);
-    assert!(matches!(finish(assigned.settle(&model, &names, Purpose::Import)), Err(Error::Unknown(_))));
+    assert_matches!(finish(assigned.settle(&model, &names, Purpose::Import)), Err(Error::Unknown(_)));
     assert_eq!(model.names().of(assigned.vertices[0]), "willow");
 }
 
@@ -225,7 +226,7 @@ fn growing_refuses_the_number_of_a_named_vertex() {
     let model = Model::new();
     let grow = |number: u32| finish(model.write(vec![number.to_string()], Purpose::Grow));
     let named = model.import(&["AVAL"]).unwrap()[0];
-    assert!(matches!(grow(named), Err(Error::Invalid(why)) if why.contains("AVAL")));
+    assert_matches!(grow(named), Err(Error::Invalid(why)) if why.contains("AVAL"));
     for _ in 0..2 {
         assert_eq!(grow(named + 1).unwrap(), [named + 1]);
     }
@@ -235,7 +236,7 @@ fn growing_refuses_the_number_of_a_named_vertex() {
 fn a_bad_name_is_refused_before_any_is_stored() {
     let model = Model::new();
     for bad in ["", "a", "b\0", &"x".repeat(NAME_BYTES_MAX + 1)] {
-        assert!(matches!(model.import(&["a", bad]), Err(Error::Invalid(_))));
+        assert_matches!(model.import(&["a", bad]), Err(Error::Invalid(_)));
     }
     assert_eq!(model.names().directory.vertex("a"), None);
 }

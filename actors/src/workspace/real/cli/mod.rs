@@ -271,7 +271,7 @@ fn repair(RepairArgs { common, salvage }: &RepairArgs) -> Result<Outcome, Error>
     let salvaged = if *salvage { common.open()?.salvage()? } else { None };
     let workspace = Workspace::open_to_repair(&common.dir, common.options())?;
     let repaired = workspace.repair()?;
-    let restored = repaired.restored.as_ref().map_or(String::new(), |id| format!("finished the restore of {id}\n"));
+    let restored = repaired.restored.as_ref().map_or_default(|id| format!("finished the restore of {id}\n"));
     let kept = if repaired.cut > 0 { "; they are kept in a file events.cut-*" } else { "" };
     let mut text = format!(
         "{restored}cut {} bytes that were never acknowledged{kept}\nremoved {} files of unfinished snapshots\n{}",
@@ -353,7 +353,7 @@ fn restore(args: &RestoreArgs) -> Result<Outcome, Error> {
         }
     })?;
     let text = format!("restored {}, of {}: {} files", args.snapshot, manifest.created_at, manifest.files.len());
-    let undo = kept.as_ref().map_or(String::new(), |kept| format!("\nwhat it replaced is in the snapshot {kept}"));
+    let undo = kept.as_ref().map_or_default(|kept| format!("\nwhat it replaced is in the snapshot {kept}"));
     Outcome::of(text + &undo, json!({ "restored": args.snapshot, "manifest": manifest, "kept": kept }))
 }
 

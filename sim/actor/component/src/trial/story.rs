@@ -122,7 +122,7 @@ fn parse_value(text: &str, is_item: bool) -> (Value, &str) {
             assert!(!rest.is_empty(), "a list without an end: {text}");
             let (value, after) = parse_value(rest, true);
             values.push(value);
-            rest = after.strip_prefix(',').unwrap_or(after).trim_start();
+            rest = after.trim_prefix(',').trim_start();
         }
         return (Value::List(values), rest[1..].trim_start());
     }

@@ -12,7 +12,7 @@ use std::collections::BTreeMap;
 /// Why `Read` refuses what `Written` wrote; empty if it does not.
 fn difference<Written: DeserializeOwned, Read: DeserializeOwned>() -> String {
     let stored = Layout::from_bytes(Layout::of::<Written>().as_bytes()).expect("a layout decodes");
-    Layout::of::<Read>().check(&stored).err().map(|difference| difference.to_string()).unwrap_or_default()
+    Layout::of::<Read>().check(&stored).err().map_or_default(|difference| difference.to_string())
 }
 
 /// Compares two versions of the type `T`.

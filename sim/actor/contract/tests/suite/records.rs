@@ -4,6 +4,7 @@ use contract::codec::{
     BODY_MAX, CodecError, RECORD_HEADER, RecordAt, read_record, read_record_at, write_record, write_record_at,
 };
 use proptest::prelude::*;
+use std::assert_matches;
 
 fn log(bodies: &[Vec<u8>]) -> Vec<u8> {
     let mut log = Vec::new();
@@ -88,7 +89,7 @@ fn a_body_is_neither_empty_nor_too_long() {
     let mut out = b"before".to_vec();
     assert_eq!(write_record(&vec![1; BODY_MAX + 1], &mut out), Err(CodecError::TooLong));
     let empty = write_record(b"", &mut out);
-    assert!(matches!(&empty, Err(CodecError::Invalid(_))), "an empty body is not too long: {empty:?}");
+    assert_matches!(&empty, Err(CodecError::Invalid(_)), "an empty body is not too long: {empty:?}");
     assert_eq!(out, b"before", "a refusal writes nothing");
     write_record(&vec![1; BODY_MAX], &mut out).expect("the longest body fits");
 }

@@ -4,6 +4,7 @@ use contract::{Disk, DiskError};
 use local_kit::FakeDisk;
 use log::{Failure, Log};
 use proptest::prelude::*;
+use std::assert_matches;
 
 #[derive(Clone, Debug)]
 enum Step {
@@ -156,7 +157,7 @@ impl Run {
             let from = self.log.start() + read.len() as u64;
             match self.log.read(from, &mut Disk::new(&mut self.disk)) {
                 Ok(more) => read.extend(more.into_iter().map(|(_, entry)| entry)),
-                Err(failure) => return assert!(matches!(failure, Failure::Refused(_)), "{failure}"),
+                Err(failure) => return assert_matches!(failure, Failure::Refused(_), "{failure}"),
             }
         }
         assert_eq!((self.log.start(), read), self.state);

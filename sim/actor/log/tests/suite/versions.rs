@@ -6,6 +6,7 @@ use local_kit::FakeHost;
 use log::{Failure, Log};
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
+use std::assert_matches;
 use std::fmt::Debug;
 use std::marker::PhantomData;
 use std::sync::{Arc, Mutex};
@@ -130,8 +131,8 @@ fn a_log_without_a_layout_opens_and_gets_one() {
 fn tools_check_the_layout_and_keep_it() {
     let mut host = written();
     let filler = Longer::Add { id: 0, amount: 0, note: String::new() };
-    assert!(matches!(log::patch(LOG, &filler, &mut Disk::new(&mut host.disk)), Err(Failure::OtherVersion { .. })));
-    assert!(matches!(recover::<Swapped>(&mut host), Err(Failure::OtherVersion { .. })));
+    assert_matches!(log::patch(LOG, &filler, &mut Disk::new(&mut host.disk)), Err(Failure::OtherVersion { .. }));
+    assert_matches!(recover::<Swapped>(&mut host), Err(Failure::OtherVersion { .. }));
     recover::<First>(&mut host).unwrap();
     assert_refused::<Swapped>("was written as", &mut host);
 }

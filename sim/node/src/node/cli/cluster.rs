@@ -431,7 +431,7 @@ fn last_lines(log: &mut impl BufRead, lines: usize, grep: &str) -> std::io::Resu
         let text = String::from_utf8_lossy(&line).into_owned();
         line.clear();
         // A panic has more lines, which belong to the time of the last one.
-        let written = text.strip_prefix("{\"timestamp\":\"").unwrap_or(&text);
+        let written = text.trim_prefix("{\"timestamp\":\"");
         if written.starts_with(|first: char| first.is_ascii_digit()) {
             time = written.chars().take(TIME_LEN).collect();
         }

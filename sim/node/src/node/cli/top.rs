@@ -190,7 +190,7 @@ fn screen(cluster: &str, rows: &[(&str, Row)]) -> String {
         }
         let state = if row.ready { "ready" } else { "NOT READY" };
         let counts = [row.starts, row.received, row.sent, row.waiting, row.syncs].map(|it| format!("{it:.0}"));
-        let sync = row.sync_ms.map_or(String::new(), |ms| format!("{ms:.1}"));
+        let sync = row.sync_ms.map_or_default(|ms| format!("{ms:.1}"));
         let numbers: Vec<String> = row.numbers.iter().map(|(name, value)| format!("{name}={value:.0}")).collect();
         lines += &format!("{name}\t{state}\t{}\t{sync}\t{}\n", counts.join("\t"), numbers.join(" "));
     }

@@ -25,7 +25,6 @@ use contract::{Disk, Fact};
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
-use std::convert::Infallible;
 use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Mutex, MutexGuard, PoisonError};
@@ -154,7 +153,7 @@ impl Damage {
 
     /// Notices repairs while the processes run, and never returns. Call it once they have started. It calls `is_current`
     /// when the findings are up to date, or the first check takes too long.
-    pub(crate) async fn watch(&self, is_current: impl FnOnce()) -> Infallible {
+    pub(crate) async fn watch(&self, is_current: impl FnOnce()) -> ! {
         let mut first = std::pin::pin!(self.recheck());
         let finished = timeout(CHECK_PATIENCE, &mut first).await;
         is_current();

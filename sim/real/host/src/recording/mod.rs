@@ -196,6 +196,6 @@ impl Replay {
 
     /// The actor's state.
     pub fn inspect(&self) -> String {
-        self.cell.as_ref().map(|cell| cell.inspect()).unwrap_or_default()
+        self.cell.as_ref().map_or_default(|cell| cell.inspect())
     }
 }

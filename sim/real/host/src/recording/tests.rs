@@ -5,6 +5,7 @@ use crate::local::{Local, Silent};
 use contract::cell::blueprint;
 use contract::{Actor, Context, Halt, Open, ProcessId, mark};
 use serde::{Deserialize, Serialize};
+use std::assert_matches;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 
 #[derive(Clone, Copy, Debug, PartialEq)]
@@ -96,8 +97,8 @@ fn no_cut_and_no_flipped_bit_is_taken_for_a_difference() {
     for at in 0..bytes.len() {
         let mut flipped = bytes.clone();
         flipped[at] ^= 1 << (at % 8);
-        assert!(matches!(again(&flipped, Version::Same), None | Some((3, None, _))), "bit in byte {at}");
-        assert!(matches!(again(&bytes[..at], Version::Same), None | Some((1..=3, None, _))), "cut at {at}");
+        assert_matches!(again(&flipped, Version::Same), None | Some((3, None, _)), "bit in byte {at}");
+        assert_matches!(again(&bytes[..at], Version::Same), None | Some((1..=3, None, _)), "cut at {at}");
     }
 }
 

@@ -14,6 +14,7 @@ use host::{
 };
 use kit::conformance;
 use kit::conformance::{Case, Next, PATIENCE as TIMEOUT};
+use std::assert_matches;
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::path::PathBuf;
 use std::process::Command;
@@ -309,7 +310,7 @@ fn injected_disk_errors_meet_recoveries_too_and_are_marked_as_injected() {
     drive_on(&mut cluster, Vec::new(), known, 20);
     let log = cluster.finish().unwrap();
     judge(&log);
-    assert!(matches!(tally(&log, "read_only"), (1, 1..)));
+    assert_matches!(tally(&log, "read_only"), (1, 1..));
 }
 
 #[test]

@@ -4,6 +4,7 @@ use contract::disk::Storage;
 use contract::{Disk, DiskError, File, Open};
 use host::disk_fill::SmallDisk;
 use host::storage::DirStorage;
+use std::assert_matches;
 use tempfile::TempDir;
 
 fn disk() -> (TempDir, DirStorage) {
@@ -117,7 +118,7 @@ fn no_path_leaves_the_data_directory() {
         assert_eq!(disk.rename("a", path), Err(DiskError::Invalid), "{path}");
     }
     std::os::unix::fs::symlink("/etc/hostname", dir.path().join("outside")).unwrap();
-    assert!(matches!(disk.open("outside", Open::Read), Err(DiskError::Other(_))), "symbolic links are not followed");
+    assert_matches!(disk.open("outside", Open::Read), Err(DiskError::Other(_)), "symbolic links are not followed");
     assert_eq!(disk.open("./a//b/.", Open::Create), Err(DiskError::NotFound), "a is missing, the path is legal");
 }
 

@@ -126,7 +126,7 @@ impl Exchange<'_> {
         }
         let ours = random().ok_or(End::System)?;
         let proofs = Key::load(folder).await.and_then(|key| key.proofs(self.ends.reversed(), [&first.body, &ours]));
-        self.send(proofs.as_ref().map_or_else(Vec::new, |[own, _]| [&ours[..], own].concat())).await?;
+        self.send(proofs.as_ref().map_or_default(|[own, _]| [&ours[..], own].concat())).await?;
         let second = self.receive().await?;
         if second.protocol != PROOF {
             return Ok((second, false));

@@ -92,7 +92,7 @@ impl FileSystem {
     /// Rules out these weaknesses and those that the disk's own model lacks. Returns the labels that remain.
     pub(super) fn audit(&self, at: u64, fates: &mut Fates, ruled_out: Weaknesses) -> BTreeSet<Label<'_>> {
         let Some(ledger) = &self.ledger else { return BTreeSet::new() };
-        let ruled_out = ruled_out.union(self.profile.linux().map(Weaknesses::absent_from).unwrap_or_default());
+        let ruled_out = ruled_out.union(self.profile.linux().map_or_default(Weaknesses::absent_from));
         loop {
             let survivors = Survivors::of(self, ledger, at, fates);
             let mut round = Round { at, ledger, ruled_out, survivors, labels: BTreeSet::new(), has_moved: false };

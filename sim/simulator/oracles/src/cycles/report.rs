@@ -15,7 +15,7 @@ pub(super) fn alone(
     key: &Value,
     value: Option<u64>,
 ) -> Violation {
-    let value = value.map(|value| format!(", with {value}")).unwrap_or_default();
+    let value = value.map_or_default(|value| format!(", with {value}"));
     Violation::new(Cycles::NAME, invariant, shape)
         .because(format!("{} read {key}{value}: {shape}", name(transaction)))
         .about("key", key.clone())

@@ -164,7 +164,7 @@ fn scalar(token: &str) -> Value {
         "nil" => Value::List(Vec::new()),
         "true" => Value::Flag(true),
         "false" => Value::Flag(false),
-        _ => Value::parse_integer(token.strip_suffix('N').unwrap_or(token))
-            .unwrap_or_else(|| Value::Text(token.strip_prefix(':').unwrap_or(token).to_owned())),
+        _ => Value::parse_integer(token.trim_suffix('N'))
+            .unwrap_or_else(|| Value::Text(token.trim_prefix(':').to_owned())),
     }
 }

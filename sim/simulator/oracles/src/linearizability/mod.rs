@@ -151,8 +151,7 @@ impl Linearizability {
 }
 
 fn unexplained(operation: &Operation, before: Option<String>) -> Violation {
-    let before =
-        before.map(|values| format!(" (just before that return the key could hold {values})")).unwrap_or_default();
+    let before = before.map_or_default(|values| format!(" (just before that return the key could hold {values})"));
     let Operation { request, since, invoked, returned, .. } = operation;
     let Some(Return { at, event, output }) = returned else { unreachable!("only a return can be impossible") };
     Violation::new(Linearizability::NAME, "C1", format!("no order explains a {}", request.action.word()))

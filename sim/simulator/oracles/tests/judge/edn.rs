@@ -4,6 +4,7 @@ use crate::linearizability::generate;
 use component::trial::{each_case, observed};
 use oracles::edn::EdnError;
 use oracles::write_edn;
+use std::assert_matches;
 use std::collections::BTreeMap;
 
 fn exported(story: &str) -> String {
@@ -84,7 +85,7 @@ fn unknown_outcomes_use_their_process_up() {
 fn a_history_that_makes_no_sense_is_refused() {
     let story = "client history.complete id=1 outcome=ok output=0";
     let error = write_edn(&mut Vec::new(), &observed(story)).expect_err("nothing was invoked");
-    assert!(matches!(&error, EdnError::Facts(violation) if violation.invariant == "MARKS"), "{error}");
+    assert_matches!(&error, EdnError::Facts(violation) if violation.invariant == "MARKS", "{error}");
 }
 
 #[test]

@@ -4,6 +4,7 @@ use component::trial::observed;
 use contract::Time;
 use oracles::log::LogReason;
 use oracles::{Panel, all, merge_logs, read_log, write_log};
+use std::assert_matches;
 
 const STORY: &str = r#"
 client history.invoke id=1 action=ingest input=17
@@ -49,7 +50,7 @@ fn a_line_that_is_no_fact_is_named() {
     log.extend_from_slice(b"\n  \nthread main panicked\n");
     let error = read_log(&*log).expect_err("line 7 is no fact");
     assert_eq!(error.line, 7);
-    assert!(matches!(error.reason, LogReason::NotAFact(_)));
+    assert_matches!(error.reason, LogReason::NotAFact(_));
     assert!(error.to_string().starts_with("line 7: not a fact: expected"), "{error}");
 }
 

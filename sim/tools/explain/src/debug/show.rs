@@ -110,7 +110,7 @@ fn processes(world: &World) -> Vec<String> {
 }
 
 fn state(world: &World, process: ProcessId) -> Vec<String> {
-    world.inspect(process).map_or_else(Vec::new, |text| text.lines().map(str::to_owned).collect())
+    world.inspect(process).map_or_default(|text| text.lines().map(str::to_owned).collect())
 }
 
 fn disk(world: &World, node: NodeId) -> Vec<String> {

@@ -164,7 +164,7 @@ fn remembered(samples: &Samples, deeds: &Deeds) -> String {
 
 /// The actions of one kind that the handler of an event took.
 fn told(world: &World, event: u64, deeds: &Deeds, kind: IsKind) -> String {
-    let notes = world.happenings().find(|it| it.event == event).map(|it| it.notes).unwrap_or_default();
+    let notes = world.happenings().find(|it| it.event == event).map_or_default(|it| it.notes);
     let words: Vec<String> =
         notes.iter().filter(|note| kind(note)).take(DEEDS_MAX).map(|note| deed_words(world, note)).collect();
     listed(&words, deeds.count, None)
@@ -176,6 +176,6 @@ fn listed(words: &[String], count: u32, digest: Option<u16>) -> String {
     }
     let rest = (count as usize).saturating_sub(words.len());
     let more = if rest == 0 { String::new() } else { format!("; and {rest} more") };
-    let digest = digest.map_or_else(String::new, |digest| format!(" (with times and contents: digest {digest:04x})"));
+    let digest = digest.map_or_default(|digest| format!(" (with times and contents: digest {digest:04x})"));
     format!("{}{more}{digest}", words.join("; "))
 }

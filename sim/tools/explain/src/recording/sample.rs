@@ -170,7 +170,7 @@ fn sample(scenario: &Scenario, world: &World, it: &Happening<'_>, words: &mut Wo
     let is_message = matches!(it.what, What::Deliver | What::Drop | What::Refuse);
     let other = match it.fault {
         Some((slot, _)) => scenario.faults.get(slot as usize).map_or("fault", |fault| fault.name()).to_owned(),
-        None => it.from.map(process_name).unwrap_or_default(),
+        None => it.from.map_or_default(process_name),
     };
     let protocol = it.notes.iter().find_map(|note| match note {
         Note::Message { payload, .. } => Some(payload.name().to_owned()),

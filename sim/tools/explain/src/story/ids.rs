@@ -94,7 +94,7 @@ fn first_slots(
         let (fields, others): (BTreeSet<usize>, _) = slots.partition(is_field);
         if fields.is_empty() { others } else { fields }
     };
-    let slots = named(&subject.first().map_or(String::new(), |(field, _)| field.to_lowercase()));
+    let slots = named(&subject.first().map_or_default(|(field, _)| field.to_lowercase()));
     if !slots.is_empty() || !subject.is_guessed() {
         return slots;
     }
@@ -102,7 +102,7 @@ fn first_slots(
     let last = run.verdict.evidence.last().and_then(|number| run.index(*number));
     let fields = mentions.all().filter(|(_, it)| own.contains(&it.value) && is_field(&it.slot));
     let best = fields.min_by_key(|(item, _)| Some(item.event) != last);
-    best.map(|(_, it)| named(&mentions.slots[it.slot].word)).unwrap_or_default()
+    best.map_or_default(|(_, it)| named(&mentions.slots[it.slot].word))
 }
 
 /// An actor's message without any id, such as a bare reply, is about what its sender was doing.

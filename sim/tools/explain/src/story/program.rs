@@ -91,11 +91,9 @@ impl<'r> Actions<'r> {
                 Action { weight: Weight::Detail, ..essential }
             }
             // A fact follows each preemption, and has its origin.
-            ProcessEvent::Preempted(_) => Action {
-                is_trouble: true,
-                origin: next.map(|fact| fact.origin.clone()).unwrap_or_default(),
-                ..essential
-            },
+            ProcessEvent::Preempted(_) => {
+                Action { is_trouble: true, origin: next.map_or_default(|fact| fact.origin.clone()), ..essential }
+            }
             _ => essential,
         });
     }

@@ -198,7 +198,7 @@ pub(super) fn leaves(value: &contract::Value) -> Vec<String> {
 fn ends_with_name(before: &[u8], name: &str) -> bool {
     let near = String::from_utf8_lossy(&before[before.len().saturating_sub(name.len() + 12)..]).to_lowercase();
     let near = near.trim_end_matches([' ', ':', '=', '(', '[', '"', '/']);
-    let near = near.trim_end_matches(" gains").trim_end_matches(" loses");
+    let near = near.trim_suffix(" gains").trim_suffix(" loses");
     let is_whole = |start: &str| name.len() >= UNIQUE_CHARS || !start.ends_with(char::is_alphabetic);
     let starts = ["", "s", "_id", "id"].map(|end| near.strip_suffix(end).and_then(|word| word.strip_suffix(name)));
     !name.is_empty() && starts.into_iter().flatten().any(is_whole)

@@ -68,7 +68,7 @@ impl Transcript {
         let mut seen = BTreeSet::new();
         for (event, watched) in run.events.iter().zip(watched) {
             let state = watched.state.as_deref().filter(|_| seen.insert(event.process));
-            let items = state.and_then(Compound::of).map(|state| state.items).unwrap_or_default();
+            let items = state.and_then(Compound::of).map_or_default(|state| state.items);
             fields.extend(items.into_iter().map(|item| top_field(item).to_owned()));
         }
         let events = (0..watched.len()).map(|index| Entry::new(run, index, watched)).collect();

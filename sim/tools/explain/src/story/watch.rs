@@ -152,7 +152,7 @@ pub(super) fn waits(course: &Course) -> Vec<String> {
     let mut waits = Vec::<(Wait, Vec<&str>)>::new();
     for (id, process) in (0..).map(ProcessId).zip(&world.plan().processes) {
         let name = without_main(&process.name);
-        for wait in world.cell(id).map(|cell| cell.waits()).unwrap_or_default() {
+        for wait in world.cell(id).map_or_default(|cell| cell.waits()) {
             match waits.iter_mut().find(|(known, _)| *known == wait) {
                 Some((_, names)) => names.push(name),
                 None if wait.call_chain.is_none() => {}

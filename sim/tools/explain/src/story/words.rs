@@ -177,7 +177,7 @@ pub(super) fn losses(case: &Case<'_>, crash: usize, suspects: &BTreeSet<&Target>
         let stored = case.watched[*event].stored.get(effect);
         let call = with_subject(case, call_words(case, *event, call, stored).to_string(), has_subject);
         let text = format!("{why}: {call}, of event {number}{torn}");
-        let origin = case.run.events[*event].effects.get(*effect).map(|it| it.origin.clone()).unwrap_or_default();
+        let origin = case.run.events[*event].effects.get(*effect).map_or_default(|it| it.origin.clone());
         actions.push(Action { is_trouble: true, origin, weight, ..Action::plain(text) });
     }
     actions

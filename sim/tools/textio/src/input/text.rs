@@ -137,7 +137,7 @@ impl Decoder<'_> {
         if self.from.limit() == 0 {
             return Err(Error::too_large(&self.name, self.bytes_max));
         }
-        if without_end(line.strip_prefix(MARK.as_bytes()).unwrap_or(&line)).len() > max {
+        if without_end(line.trim_prefix(MARK.as_bytes())).len() > max {
             self.refuse_lone_cr(&line[..max])?;
             let remedy = "check that it is the right input, or split the line";
             return Err(self.here(format!("it is longer than {max} bytes; {remedy}")));

@@ -10,6 +10,7 @@ use atproto::message::Batch;
 use atproto::wire::Frame;
 use contract::{Blob, Disk};
 use kit::FakeDisk;
+use std::assert_matches;
 
 const UPDATED: &str = "app.bsky.feed.post/2";
 const DELETED: &str = "app.bsky.feed.post/3";
@@ -31,7 +32,7 @@ fn replay() -> Vec<Message> {
     session.on_relay(Some(Batch { messages: Vec::new(), cursor: 3 }));
     session.on_relay(Some(Batch { messages, cursor: 3 }));
     let Step::Send(sent) = session.step(&feed) else { panic!("a replay") };
-    assert!(matches!(Frame::decode(&sent[1]), Ok(Frame::Sync(_))));
+    assert_matches!(Frame::decode(&sent[1]), Ok(Frame::Sync(_)));
     sent.iter().zip(stream.messages).map(|(bytes, message)| Message { bytes: bytes.to_vec(), ..message }).collect()
 }
 

@@ -157,7 +157,7 @@ fn breaks_although_refused(facts: &mut Vec<Observed>, pick: usize) -> bool {
         .rev()
         .find(|seen| seen.mark.kind == "lock.taken" && seen.mark.text("lock").map(str::to_owned) == lock);
     let Some(of) = holder.and_then(|seen| seen.mark.text("token")).map(str::to_owned) else { return false };
-    let by = facts[at].mark.text("token").map(str::to_owned).unwrap_or_default();
+    let by = facts[at].mark.text("token").map_or_default(str::to_owned);
     facts[at].mark.kind = "lock.broken".into();
     set(&mut facts[at], "of", of);
     set(&mut facts[at], "by", by);

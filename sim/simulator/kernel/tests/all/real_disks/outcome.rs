@@ -22,7 +22,7 @@ impl Outcome {
             None => (word.trim_end_matches('/').to_owned(), Entry::Folder),
             Some((name, runs)) => {
                 let bytes = Vec::from_iter(runs.split(',').filter_map(|it| it.split_once('*')).map(run)).concat();
-                (name.trim_end_matches("(600)").to_owned(), Entry::File { is_private: name.ends_with("(600)"), bytes })
+                (name.trim_suffix("(600)").to_owned(), Entry::File { is_private: name.ends_with("(600)"), bytes })
             }
         };
         Outcome(text.split_whitespace().map(entry).collect())
