@@ -1,4 +1,4 @@
-//! The marks that follow a transmission from its evidence to the ledger.
+//! The facts that follow a transmission from its evidence to the ledger.
 
 component::facts! {
     /// Facts about transmissions.

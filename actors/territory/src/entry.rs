@@ -161,23 +161,23 @@ impl Entry {
 
     /// Its [`Fact`] for the oracles. An outage has the flag `stochastic` from version 2 on, `decay_ms` from version 3 on,
     /// and the flag `keeps_edges` in version 4.
-    pub(crate) fn mark(&self, territory: u32, lsn: u64) -> contract::Fact {
+    pub(crate) fn fact(&self, territory: u32, lsn: u64) -> contract::Fact {
         let mut fact = Fact::of(territory, lsn, &self.event);
         if let (Fact::Changed { since, .. }, Some(_)) = (&mut fact, self.position) {
             // It is never too late.
             *since = u64::MAX;
         }
-        let mut mark = fact.into_fact();
+        let mut fact = fact.into_fact();
         if let Rounding::Timed { decay_ms } | Rounding::KeepingEdges { decay_ms } = self.rounding {
-            mark.fields.push(("decay_ms".into(), decay_ms.get().into()));
+            fact.fields.push(("decay_ms".into(), decay_ms.get().into()));
         }
         if matches!(self.rounding, Rounding::KeepingEdges { .. }) {
-            mark.fields.push(("keeps_edges".into(), Value::Flag(true)));
+            fact.fields.push(("keeps_edges".into(), Value::Flag(true)));
         }
         if self.rounding != Rounding::Down {
-            mark.fields.push(("stochastic".into(), Value::Flag(true)));
+            fact.fields.push(("stochastic".into(), Value::Flag(true)));
         }
-        mark
+        fact
     }
 }
 

@@ -1,4 +1,4 @@
-//! The marks that hosts and managers emit for the oracles.
+//! The facts that hosts and managers emit for the oracles.
 
 use crate::event::{Change, Edit, Event, Outage, Weight};
 use component::facts::Field;
@@ -120,7 +120,7 @@ impl Fact {
 }
 
 component::facts! {
-    /// The marks from which an oracle checks the length of outages.
+    /// The facts from which an oracle checks the length of outages.
     pub(crate) enum OutageFact {
         /// A manager has read the records, and leads.
         Leads { token: u64 } = "territory.manager",

@@ -62,16 +62,16 @@ pub const METRICS: &[Role] = &[
             count("manager_writes", "records that this manager has written", &["territory.managed"]),
             level("manager_migrations", "migrations that have not ended, as far as this manager knows", || {
                 let mut open = BTreeSet::new();
-                Box::new(move |mark| {
-                    if mark.kind == "territory.moving" {
-                        let subgraph = mark.number("subgraph")?;
-                        let state = mark.text("state")?;
+                Box::new(move |fact| {
+                    if fact.kind == "territory.moving" {
+                        let subgraph = fact.number("subgraph")?;
+                        let state = fact.text("state")?;
                         if state == "Committed" {
                             open.remove(&subgraph)
                         } else {
                             open.insert(subgraph)
                         };
-                    } else if mark.kind == "territory.manager" {
+                    } else if fact.kind == "territory.manager" {
                         // It reads all records again.
                         open.clear();
                     }

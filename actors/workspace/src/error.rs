@@ -6,7 +6,7 @@ use crate::ledger::line::LINE_BYTES_MAX;
 use crate::lock::token::Token;
 use component::shared::{Failed, Failure};
 
-/// Begins the text of an error about a damaged ledger. Marks carry only that text.
+/// Begins the text of an error about a damaged ledger. Facts carry only that text.
 pub(crate) const LEDGER_DAMAGED: &str = "LEDGER_DAMAGED";
 
 /// Why an operation failed.

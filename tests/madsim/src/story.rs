@@ -192,7 +192,7 @@ async fn flows_again(cluster: &Cluster) {
 
 /// Checks the counters of a node that nobody sends to any more.
 fn counters_add_up(start: &Start) {
-    let (stats, all) = (&start.stats, start.stats.mark());
+    let (stats, all) = (&start.stats, start.stats.fact());
     let count = |count| stats.count(count);
     let (sent, answered) = (start.sent.load(Ordering::Relaxed), start.answered.load(Ordering::Relaxed));
     // Answers that waited for a client when it left are not counted.

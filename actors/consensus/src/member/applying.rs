@@ -105,7 +105,7 @@ impl Serving {
         if is_jump(previous_term, at.term) {
             self.jump(at.term, ctx);
         }
-        self.mark_committed(entry, logged.as_ref(), ctx);
+        self.emit_committed(entry, logged.as_ref(), ctx);
         let Some(Logged { limits, command, is_wide }) = logged else {
             self.applied = at.index;
             self.proposals.remove(&at.index);
@@ -126,7 +126,7 @@ impl Serving {
 
     /// Handles the result of one slice of a command.
     fn on_applied(&mut self, at: Position, command: Command, applied: Applied, ctx: &mut Ctx<'_, Member>) {
-        self.mark_applied(&command, &applied, ctx);
+        self.emit_applied(&command, &applied, ctx);
         if self.store.is_unfinished() {
             self.backlog.unfinished = Some(Unfinished { at, command });
             return;
@@ -160,7 +160,7 @@ impl Serving {
 
     /// A restore reuses the indexes of the lost entries, so oracles see a new log after the jump. They are not told of
     /// the replay before it, which may include entries that the lost history dropped.
-    fn mark_committed(&self, entry: &Entry, logged: Option<&Logged>, ctx: &mut Ctx<'_, Member>) {
+    fn emit_committed(&self, entry: &Entry, logged: Option<&Logged>, ctx: &mut Ctx<'_, Member>) {
         if self.awaits_jump() {
             return;
         }
@@ -186,7 +186,7 @@ impl Serving {
     }
 
     /// Reports to the oracles what the command did.
-    fn mark_applied(&self, command: &Command, applied: &Applied, ctx: &mut Ctx<'_, Member>) {
+    fn emit_applied(&self, command: &Command, applied: &Applied, ctx: &mut Ctx<'_, Member>) {
         if applied.repeated {
             ctx.mark(mark!("rcs.repeated"));
         }

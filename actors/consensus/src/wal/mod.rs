@@ -134,7 +134,7 @@ impl Service for Log {
         let mut logs = names.find(LOG, &mut ctx.disk())?;
         let mut snapshots = names.find(SNAPSHOT, &mut ctx.disk())?;
         let recovered = recovery::read(&logs, &snapshots, fresh, &mut ctx.disk())?;
-        mark_recovery(&recovered.verdict, &recovered.kept, ctx);
+        emit_recovery(&recovered.verdict, &recovered.kept, ctx);
         // Damaged files get a second name before the old names are removed below.
         recovery::keep_evidence(&logs, &snapshots, &recovered, &mut ctx.disk())?;
         let mut kept = recovered.kept;
@@ -243,7 +243,7 @@ fn halt(failure: Failure) -> Halt {
     }
 }
 
-fn mark_recovery(verdict: &Verdict, kept: &Kept, ctx: &mut Ctx<'_, Log>) {
+fn emit_recovery(verdict: &Verdict, kept: &Kept, ctx: &mut Ctx<'_, Log>) {
     match verdict {
         Verdict::Fresh | Verdict::Whole { torn: 0 } => {}
         Verdict::Whole { torn } => ctx.mark(mark!("wal.tail_cut", bytes = *torn).with_meaning(Meaning::TornWrite)),

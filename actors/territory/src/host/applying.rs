@@ -14,7 +14,7 @@ use component::Ctx;
 impl Seat {
     /// Applies a committed entry, then continues the work that waited for it.
     pub(super) fn apply(&mut self, lsn: u64, entry: Entry, ctx: &mut Ctx<'_, Host>) {
-        ctx.mark(entry.mark(self.duty.territory, lsn));
+        ctx.mark(entry.fact(self.duty.territory, lsn));
         let Entry { event, rounding, position, .. } = self.state.assemble(lsn, entry);
         let is_outage = matches!(event, Event::Recovered(_));
         let migration = self.waiting_for(&event);
@@ -49,10 +49,10 @@ impl Seat {
             return;
         }
         if is_outage {
-            self.mark_all_subgraphs(ctx);
+            self.emit_all_subgraphs(ctx);
         }
         if let Some(subgraph) = changed {
-            self.mark_subgraph(subgraph, ctx);
+            self.emit_subgraph(subgraph, ctx);
         }
         if let Some(migration) = migration {
             self.pull_next(migration, ctx);
@@ -108,14 +108,14 @@ impl Seat {
         }
     }
 
-    pub(super) fn mark_all_subgraphs(&self, ctx: &mut Ctx<'_, Host>) {
+    pub(super) fn emit_all_subgraphs(&self, ctx: &mut Ctx<'_, Host>) {
         for &subgraph in self.state.subgraphs.keys() {
-            self.mark_subgraph(subgraph, ctx);
+            self.emit_subgraph(subgraph, ctx);
         }
     }
 
     /// Emits a subgraph's digest, which an oracle compares with its own fold of the log (R1).
-    fn mark_subgraph(&self, subgraph: u32, ctx: &mut Ctx<'_, Host>) {
+    fn emit_subgraph(&self, subgraph: u32, ctx: &mut Ctx<'_, Host>) {
         let Some(found) = self.state.subgraphs.get(&subgraph) else { return };
         ctx.emit(Fact::Holds {
             territory: self.duty.territory,

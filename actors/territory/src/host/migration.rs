@@ -276,7 +276,7 @@ impl Seat {
         for (lsn, payload) in records {
             // Skipping an unreadable entry could lose a change or an outage of this subgraph.
             let entry = Entry::decode(lsn, &payload)?;
-            ctx.mark(entry.mark(from, lsn));
+            ctx.mark(entry.fact(from, lsn));
             let news = match entry.event {
                 Event::Changed(changed, change) if changed == subgraph => News::Change(change),
                 Event::Recovered(outage) => News::Outage(outage),

@@ -168,6 +168,6 @@ impl Seat {
         if let [fence_ms, load_ms, replay_ms] = self.recovery.steps_ms()[..] {
             ctx.emit(Fact::Recovery { territory, fence_ms, load_ms, replay_ms });
         }
-        self.mark_all_subgraphs(ctx);
+        self.emit_all_subgraphs(ctx);
     }
 }

@@ -66,7 +66,7 @@ impl Seat {
         let since = since.filter(|since| !is_new || since.saturating_add(u64::from(*window)) >= *version);
         let Some(since) = since else { return call.reply(Mandated::TooLate(*version), ctx) };
         if is_new && edge.weight > allowed {
-            self.mark_failure(id, Reason::Policy, ctx);
+            self.emit_failure(id, Reason::Policy, ctx);
             call.reply(Mandated::Failed(Reason::Policy), ctx);
         } else if self.sagas.callers.insert(id, call).is_none() && is_new {
             let step = Step::Begin(Growth { edge, peer, epoch, ended: None });
@@ -189,7 +189,7 @@ impl Seat {
             let outcome = growing.outcome(id);
             self.sagas.running.remove(&id);
             if let Step::Fail(reason) = step {
-                self.mark_failure(id, reason, ctx);
+                self.emit_failure(id, reason, ctx);
             }
             if let Some(outcome) = outcome
                 && let Some(call) = self.sagas.callers.remove(&id)
@@ -203,15 +203,15 @@ impl Seat {
         }
     }
 
-    /// Applies an entry other than a change. Also marks the saga steps that arrive with a migrating subgraph, because the
-    /// source's host may crash before it marks them, or mark them late.
+    /// Applies an entry other than a change. Also states the saga steps that arrive with a migrating subgraph, because the
+    /// source's host may crash before it states them, or state them late.
     pub(super) fn apply_other(&mut self, lsn: u64, entry: Entry, ctx: &mut Ctx<'_, Host>) {
         let mut tell = |subgraph, head: &Head, id, step: &Step| ctx.emit(step_fact(subgraph, head, id, step));
         self.state.fold(lsn, entry, self.config.planted, &mut tell);
     }
 
     /// Emits `mandate.fulfillment.failed`.
-    fn mark_failure(&self, id: u64, reason: Reason, ctx: &mut Ctx<'_, Host>) {
+    fn emit_failure(&self, id: u64, reason: Reason, ctx: &mut Ctx<'_, Host>) {
         let (reason_code, details) = reason.code();
         let event = ctx.random();
         ctx.emit(Fact::Unfulfilled {
@@ -224,7 +224,7 @@ impl Seat {
     }
 }
 
-/// The mark of a step, with the subgraph's reservations after it.
+/// The fact of a step, with the subgraph's reservations after it.
 fn step_fact(subgraph: u32, head: &Head, growth: u64, step: &Step) -> Fact {
     let epoch = match step {
         Step::Begin(growth) => growth.epoch,

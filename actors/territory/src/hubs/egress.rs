@@ -242,7 +242,7 @@ impl Egress {
     }
 
     fn apply(&mut self, lsn: u64, entry: Entry, ctx: &mut Ctx<'_, Self>) {
-        ctx.mark(entry.mark(self.config.territory, lsn));
+        ctx.mark(entry.fact(self.config.territory, lsn));
         self.begin_backlog_if_full(ctx);
         let news = follow(&mut self.follower.state, lsn, entry, self.config.planted);
         if !news.is_empty() && lsn > self.queued_lsn && self.backlog.is_none() {

@@ -375,7 +375,7 @@ impl Manager {
         match &record {
             Record::Migration(subgraph, migration) | Record::Flip(subgraph, migration, _) => {
                 let before = self.view.migrations.get(subgraph).map(|found| found.record.state);
-                mark_migration(*subgraph, migration, before, revision, ctx);
+                emit_migration(*subgraph, migration, before, revision, ctx);
             }
             Record::Policy(Policy { epoch, rules, quarantined: false, .. }) => {
                 ctx.emit(Fact::Ordained { epoch: *epoch, rules: rules.clone() });
@@ -419,7 +419,7 @@ impl Manager {
         self.phase = Phase::Leading { token, writing: None };
         self.view.hosts.resize(self.config.hosts.len(), Known::default());
         for (subgraph, Found { record, modified }) in &self.view.migrations {
-            mark_migration(*subgraph, record, None, *modified, ctx);
+            emit_migration(*subgraph, record, None, *modified, ctx);
         }
         self.send_orders(ctx);
         Ok(())
@@ -525,7 +525,7 @@ impl Manager {
     }
 }
 
-fn mark_migration(
+fn emit_migration(
     subgraph: u32,
     migration: &Migration,
     before: Option<State>,

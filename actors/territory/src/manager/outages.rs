@@ -143,7 +143,7 @@ impl Manager {
     pub(super) fn watch_appointment(&mut self, territory: u32, epoch: u64, ctx: &mut Ctx<'_, Self>) {
         self.count(ctx.now());
         self.watch.down.entry(territory).or_default().appoint(epoch);
-        self.mark_watch(ctx);
+        self.emit_watch(ctx);
         ctx.emit(OutageFact::Appointed { token: self.watch.token, territory, epoch });
     }
 
@@ -153,7 +153,7 @@ impl Manager {
         self.count(now);
         self.watch.upgrade.poll(ctx);
         if now.since(self.watch.marked_at) >= SAVE_EVERY {
-            self.mark_watch(ctx);
+            self.emit_watch(ctx);
         }
         let resigns_soon = now.since(self.majority_heard_at) + 2 * self.config.tell_every > self.config.resign_after;
         let is_due = resigns_soon || self.watch.owes_format() || now.since(self.watch.saved_at) >= SAVE_EVERY;
@@ -181,7 +181,7 @@ impl Manager {
         watch.saved_at = ctx.now();
     }
 
-    fn mark_watch(&mut self, ctx: &mut Ctx<'_, Self>) {
+    fn emit_watch(&mut self, ctx: &mut Ctx<'_, Self>) {
         let heard = std::mem::take(&mut self.watch.heard);
         let silent = self.view.posts.keys().copied().filter(|territory| !heard.contains(territory)).collect();
         let settled = std::mem::take(&mut self.watch.settled).into_iter().collect();

@@ -297,11 +297,11 @@ impl Shadow {
             }
         } else {
             for (lsn, entry) in self.follower.hear_entries(answer, ctx)? {
-                ctx.mark(entry.mark(self.config.territory, lsn));
+                ctx.mark(entry.fact(self.config.territory, lsn));
                 let changed = if let Event::Changed(subgraph, _) = entry.event { Some(subgraph) } else { None };
                 self.follower.state.apply_entry(lsn, entry, self.config.planted);
                 if let Some(subgraph) = changed {
-                    self.mark_subgraph(subgraph, ctx);
+                    self.emit_subgraph(subgraph, ctx);
                 }
             }
         }
@@ -356,10 +356,10 @@ impl Shadow {
             Kind::Alone => self.figures.crowd.0.add(took, most),
             Kind::Crowd => self.figures.crowd.1.add(took, most),
         }
-        self.mark_subgraph(subgraph, ctx);
+        self.emit_subgraph(subgraph, ctx);
     }
 
-    fn mark_subgraph(&self, subgraph: u32, ctx: &mut Ctx<'_, Self>) {
+    fn emit_subgraph(&self, subgraph: u32, ctx: &mut Ctx<'_, Self>) {
         let state = &self.follower.state;
         let Some(found) = state.subgraphs.get(&subgraph) else { return };
         ctx.emit(Fact::Shadowed {

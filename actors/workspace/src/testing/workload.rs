@@ -4,7 +4,7 @@
 //! It records a history of `save`, `load`, `append`, `read`, `hold` and `litter`. It never gives up on any of them: a
 //! program that does not answer may be gone for good, so another one is asked. An operation without an end therefore
 //! means that the system has not converged. An editor keeps its progress in memory only, so faults must not kill it. It
-//! reports what it was told about files and events: the programs' own marks ([`crate::atomic`], [`crate::ledger`]) may
+//! reports what it was told about files and events: the programs' own facts ([`crate::atomic`], [`crate::ledger`]) may
 //! be right while their replies are wrong.
 
 use crate::atomic::digest;

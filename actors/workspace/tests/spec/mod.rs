@@ -1,13 +1,13 @@
-//! The sequential model: the state of locks and files according to the marks, in a run without crashes.
+//! The sequential model: the state of locks and files according to the facts, in a run without crashes.
 //!
-//! Tests feed it every mark, and it reports at once which invariant a mark breaks. The oracles check the same
-//! invariants under crashes and lost marks; this model is the specification in one page.
+//! Tests feed it every fact, and it reports at once which invariant a fact breaks. The oracles check the same
+//! invariants under crashes and lost facts; this model is the specification in one page.
 
 use anyhow::{Result, bail, ensure};
 use contract::Fact;
 use std::collections::BTreeMap;
 
-/// The state that the marks so far describe.
+/// The state that the facts so far describe.
 #[derive(Clone, Debug, Default)]
 pub struct Model {
     /// The holder of each lock that is held.
@@ -19,10 +19,10 @@ pub struct Model {
 }
 
 impl Model {
-    /// Applies the next mark.
+    /// Applies the next fact.
     ///
     /// # Errors
-    /// The id of the invariant that the mark breaks, and how.
+    /// The id of the invariant that the fact breaks, and how.
     pub fn observe(&mut self, fact: &Fact) -> Result<()> {
         let text = |name: &str| fact.text(name).unwrap_or_default().to_owned();
         let number = |name: &str| fact.number(name).unwrap_or_default();

@@ -135,9 +135,9 @@ impl<T: Field> Field for Option<T> {
 ///     }
 /// }
 /// # use {component::Facts, contract::fact::Meaning};
-/// # let mark = Fact::Empty.into_fact();
-/// # assert_eq!(mark.meaning(), Some(Meaning::Notice));
-/// # assert_eq!(Fact::read(&mark), Some(Ok(Fact::Empty)));
+/// # let fact = Fact::Empty.into_fact();
+/// # assert_eq!(fact.meaning(), Some(Meaning::Notice));
+/// # assert_eq!(Fact::read(&fact), Some(Ok(Fact::Empty)));
 /// ```
 #[macro_export]
 #[doc(alias = "marks")]
@@ -159,7 +159,7 @@ macro_rules! facts {
                 match self {
                     $($name::$variant { $($($field),*)? } => {
                         let stated = [$($((stringify!($field), $crate::facts::Field::into_value($field))),*)?];
-                        $crate::facts::mark($kind, stated)$(.with_meaning($crate::contract::fact::Meaning::$meaning))?
+                        $crate::facts::build($kind, stated)$(.with_meaning($crate::contract::fact::Meaning::$meaning))?
                     }),+
                 }
             }
@@ -186,7 +186,7 @@ macro_rules! facts {
 
 /// Builds the untyped form of a fact, without the fields that are left out.
 #[doc(hidden)]
-pub fn mark<const N: usize>(kind: &'static str, stated: [(&'static str, Option<Value>); N]) -> Fact {
+pub fn build<const N: usize>(kind: &'static str, stated: [(&'static str, Option<Value>); N]) -> Fact {
     let mut facts = Vec::with_capacity(N);
     facts.extend(stated.into_iter().filter_map(|(name, value)| Some((name.into(), value?))));
     Fact { kind: kind.into(), fields: facts }

@@ -222,8 +222,8 @@ mod tests {
             switch("on", "", &["a"], &["b"]).needed(),
             level("sum", "", || {
                 let mut sum = 0;
-                Box::new(move |mark| {
-                    sum += mark.number("n")?;
+                Box::new(move |fact| {
+                    sum += fact.number("n")?;
                     Some(sum)
                 })
             }),

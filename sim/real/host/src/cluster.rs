@@ -213,7 +213,7 @@ impl Cluster {
     }
 
     /// The facts that arrived after the first `known` ones, in the order of arrival, for seeing progress.
-    /// Oracles need [`RunLog::marks`]: between processes, arrival is not the order of time.
+    /// Oracles need [`RunLog::facts`]: between processes, arrival is not the order of time.
     pub fn facts_after(&self, known: usize) -> Vec<Observed> {
         self.log.facts().get(known..).unwrap_or_default().to_vec()
     }

@@ -33,7 +33,7 @@ impl FactSink for Silent {
 
 impl Local {
     /// Opens the directory `data_dir`, which is made if it is missing. At most `open_files_max` files are open at
-    /// once; what is stated goes to `marks`.
+    /// once; what is stated goes to `facts`.
     ///
     /// # Errors
     /// When the directory cannot be used, or the system tells neither who this process is nor gives random bytes.

@@ -90,7 +90,7 @@ pub enum ExitStatus {
 
 impl ExitStatus {
     /// The exit status of the OS process: 0 stopped, 20 halted, 21 panicked, 22 could not start, 24 stuck, 25 halted
-    /// for good. One more is given elsewhere: [`FACTS_LOST`](crate::marks::FACTS_LOST).
+    /// for good. One more is given elsewhere: [`FACTS_LOST`](crate::facts::FACTS_LOST).
     pub fn code(&self) -> u8 {
         match self {
             ExitStatus::Stopped => 0,
@@ -188,7 +188,7 @@ async fn supervise(config: ProcessConfig) -> Result<ExitStatus, NodeError> {
         emit(fact);
     }
     if status == ExitStatus::Stopped {
-        emit(node.stats().mark());
+        emit(node.stats().fact());
     }
     Ok(status)
 }

@@ -132,7 +132,7 @@ impl Stats {
     }
 
     /// The counters that are not zero, as the fact `system.stats`.
-    pub fn mark(&self) -> Fact {
+    pub fn fact(&self) -> Fact {
         let counted = self.snapshot().into_iter().filter(|&(_, number)| number > 0);
         counted.fold(Fact::new("system.stats"), |fact, (name, number)| fact.with(name, number))
     }
@@ -173,6 +173,6 @@ mod tests {
         let stats = Stats::default();
         stats.end(End::Torn);
         stats.add(Count::Refused, 2);
-        assert_eq!(stats.mark().to_string(), "system.stats end_torn=1 refused=2");
+        assert_eq!(stats.fact().to_string(), "system.stats end_torn=1 refused=2");
     }
 }

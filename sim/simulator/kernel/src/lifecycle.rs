@@ -114,13 +114,13 @@ impl World {
         let record = Record::of_process(What::Halt, process, incarnation);
         let event = self.trace.push(self.now, Record { cause: self.trace.events(), ..record });
         if let Some(stop) = self.lifecycles[process].stop {
-            self.mark_exit(process, local, event, Fact::new("system.exit").with("reason", stop.reason));
+            self.emit_exit(process, local, event, Fact::new("system.exit").with("reason", stop.reason));
         } else {
             if self.trace.narrates() {
                 self.remark(halt.reason.clone());
             }
             let fact = Fact::new("system.exit").with("reason", "halt").with("why", halt.reason.as_str());
-            self.mark_exit(process, local, event, fact);
+            self.emit_exit(process, local, event, fact);
         }
         let mut wait = self.downtime(process);
         if self.lifecycles[process].stop.is_none() {
@@ -132,7 +132,7 @@ impl World {
     }
 
     /// Records the fact `system.exit`, and keeps what the next incarnation and a report need of it.
-    pub(crate) fn mark_exit(&mut self, process: ProcessId, at: u64, event: u64, fact: Fact) {
+    pub(crate) fn emit_exit(&mut self, process: ProcessId, at: u64, event: u64, fact: Fact) {
         let boot = self.nodes[self.topology.node_of(process)].boot;
         let lifecycle = &mut self.lifecycles[process];
         lifecycle.exit = Some(Exit { at, boot });

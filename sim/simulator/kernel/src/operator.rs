@@ -29,7 +29,7 @@ pub trait Operator: Send {
     /// Whether it has a task, and so needs to be polled.
     fn is_busy(&self) -> bool;
     /// Sees every fact that it has not caused itself.
-    fn observe(&mut self, process: ProcessId, mark: &Fact, plan: &Plan);
+    fn observe(&mut self, process: ProcessId, fact: &Fact, plan: &Plan);
     /// A clone, for clones of the world.
     fn clone_box(&self) -> Box<dyn Operator>;
 }
@@ -104,7 +104,7 @@ impl World {
             if state.is_up() {
                 let at = state.busy_until.max(self.now);
                 let event = self.trace.push(self.now, Record::of_process(What::Halt, process, state.incarnation));
-                self.mark_exit(process, at, event, Fact::new("system.exit").with("reason", "stop"));
+                self.emit_exit(process, at, event, Fact::new("system.exit").with("reason", "stop"));
                 self.adopt_orphans(process, 0, event);
                 self.release(process);
                 self.faults.fired(task.slot);

@@ -33,9 +33,9 @@ impl Facts for AnyFact {
         }
     }
 
-    fn read(mark: &contract::Fact) -> Option<Result<Self, Unreadable>> {
-        let stream = Fact::read(mark).map(|fact| fact.map(AnyFact::Stream));
-        stream.or_else(|| Some(Contact::read(mark)?.map(AnyFact::Contact)))
+    fn read(fact: &contract::Fact) -> Option<Result<Self, Unreadable>> {
+        let stream = Fact::read(fact).map(|fact| fact.map(AnyFact::Stream));
+        stream.or_else(|| Some(Contact::read(fact)?.map(AnyFact::Contact)))
     }
 
     fn may_have_kind(kind: &str) -> bool {

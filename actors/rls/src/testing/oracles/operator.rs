@@ -70,9 +70,9 @@ impl<F: Facts> Facts for Either<F> {
         }
     }
 
-    fn read(mark: &Fact) -> Option<Result<Self, Unreadable>> {
-        let own = F::read(mark).map(|fact| fact.map(Either::Own));
-        own.or_else(|| Some(Event::read(mark)?.map(Either::Event)))
+    fn read(fact: &Fact) -> Option<Result<Self, Unreadable>> {
+        let own = F::read(fact).map(|fact| fact.map(Either::Own));
+        own.or_else(|| Some(Event::read(fact)?.map(Either::Event)))
     }
 
     fn may_have_kind(kind: &str) -> bool {

@@ -70,7 +70,7 @@ impl Egress {
             // The second reader can overtake the first one and the host. Then nobody else has reported this entry yet.
             if lsn > self.follower.state.lsn {
                 ctx.mark(mark!("egress.read_ahead"));
-                ctx.mark(entry.mark(self.config.territory, lsn));
+                ctx.mark(entry.fact(self.config.territory, lsn));
             }
             let news = follow(&mut state, lsn, entry, self.config.planted);
             if !news.is_empty() && lsn > self.queued_lsn {

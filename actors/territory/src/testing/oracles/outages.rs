@@ -13,7 +13,7 @@ use std::collections::BTreeMap;
 
 /// After a longer gap between its statements, a manager may have been stalled.
 const GAP_MAX: Duration = Duration::from_millis(1_800);
-/// For rounding, and for the delay of a mark.
+/// For rounding, and for the delay of a fact.
 const SLACK: Duration = Duration::from_millis(100);
 
 /// The oracle.

@@ -11,7 +11,7 @@ use contract::Observed;
 use std::collections::BTreeMap;
 
 component::facts! {
-    /// The marks that this oracle reads.
+    /// The facts that this oracle reads.
     pub enum Fact {
         /// The store has started, and reports its objects again.
         Began {} = "objects.began",

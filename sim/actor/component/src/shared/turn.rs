@@ -356,15 +356,15 @@ impl<'t, P> Turn<'t, P> {
         Ok(())
     }
 
-    /// Like [`Turn::mark`], for paths that run often: the fact is built only once. Later turns compare a hash of `facts`,
+    /// Like [`Turn::mark`], for paths that run often: the fact is built only once. Later turns compare a hash of `fields`,
     /// which is all that `make` can know.
     ///
     /// # Errors
     /// [`Over`].
     #[track_caller]
-    pub fn mark_of<F: Hash>(&mut self, facts: F, make: fn(F) -> Fact) -> Result<(), Over> {
-        let hash = BuildHasherDefault::<DefaultHasher>::new().hash_one(&facts);
+    pub fn mark_of<F: Hash>(&mut self, fields: F, make: fn(F) -> Fact) -> Result<(), Over> {
+        let hash = BuildHasherDefault::<DefaultHasher>::new().hash_one(&fields);
         let call = Call::of("mark", "", With::Facts(Location::caller(), hash));
-        self.ask(Access::Nothing, call, |host| host.mark(make(facts)))
+        self.ask(Access::Nothing, call, |host| host.mark(make(fields)))
     }
 }

@@ -22,7 +22,7 @@ use tokio::sync::mpsc::{Receiver, Sender};
 ///
 /// Each thread runs `async fn serve(Config, Requests<Work>)`. If `room` requests wait for it, further ones are dropped, and
 /// their senders repeat them. Reports go to `fn tell(&mut Gateway, Done, &mut Context) -> Result<(), Halt>`, but only those
-/// from the process itself. After them, `state NAME: TYPE = VALUE;` adds a field, and `at boot MARK;` emits a fact.
+/// from the process itself. After them, `state NAME: TYPE = VALUE;` adds a field, and `at boot FACT;` emits a fact.
 #[macro_export]
 macro_rules! gateway {
     (

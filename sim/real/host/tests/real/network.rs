@@ -146,8 +146,8 @@ fn every_misdeed_closes_its_connection_is_counted_and_harms_nothing() {
             abuse(busy.ledger.address(), &bytes, and_close).await;
             let stats = busy.ledger.stats();
             eventually(what, || total_inbound_ends(stats) > before.1).await;
-            assert_eq!(total_inbound_ends(stats), before.1 + 1, "{what}: one end: {:?}", stats.mark().to_string());
-            assert_eq!(stats.ended(end), before.0 + 1, "{what}: {:?}", stats.mark().to_string());
+            assert_eq!(total_inbound_ends(stats), before.1 + 1, "{what}: one end: {:?}", stats.fact().to_string());
+            assert_eq!(stats.ended(end), before.0 + 1, "{what}: {:?}", stats.fact().to_string());
             busy.goes_on().await;
         }
         let from_raw =

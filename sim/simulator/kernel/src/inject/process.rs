@@ -168,7 +168,7 @@ impl World {
         self.release(victim);
         if was_up {
             let event = self.trace.push(self.now, Record::of_process(What::Crash, victim, incarnation));
-            self.mark_exit(victim, self.now, event, Fact::new("system.exit").with("reason", reason));
+            self.emit_exit(victim, self.now, event, Fact::new("system.exit").with("reason", reason));
         }
         self.queue.push(self.now + down_for, Event::Boot { process: victim, after: incarnation });
     }

@@ -175,11 +175,11 @@ impl Reader<'_> {
         self.item(source, &root, &said.text);
     }
 
-    fn fact(&mut self, mark: &Fact) {
+    fn fact(&mut self, fact: &Fact) {
         self.begin(Source::Own);
-        for (field, value) in &mark.fields {
+        for (field, value) in &fact.fields {
             for leaf in leaves(value) {
-                self.read(&mark.kind, field, last_token(&leaf), Some(&mark.kind));
+                self.read(&fact.kind, field, last_token(&leaf), Some(&fact.kind));
             }
         }
     }

@@ -177,10 +177,10 @@ impl Facts for AnyFact {
         }
     }
 
-    fn read(mark: &contract::Fact) -> Option<Result<Self, Unreadable>> {
-        match Fact::read(mark) {
+    fn read(fact: &contract::Fact) -> Option<Result<Self, Unreadable>> {
+        match Fact::read(fact) {
             Some(fact) => Some(fact.map(AnyFact::Fact)),
-            None => Some(Detail::read(mark)?.map(AnyFact::Detail)),
+            None => Some(Detail::read(fact)?.map(AnyFact::Detail)),
         }
     }
 

@@ -275,7 +275,7 @@ const MUTATIONS: [Mutation; 5] = [
         true
     }),
     ("the committed snapshot is dropped", "S4", |facts, pick| {
-        let Some(at) = find(facts, "dss.recorded", pick, |_, mark| state_is(mark, "Committed")) else { return false };
+        let Some(at) = find(facts, "dss.recorded", pick, |_, fact| state_is(fact, "Committed")) else { return false };
         let mut dropped = facts[at].clone();
         dropped.mark.kind = "dss.dropped".into();
         facts.insert(at + 1, dropped);

@@ -151,7 +151,7 @@ fn a_client_is_promised_more_than_its_writer_knows() {
 }
 
 #[test]
-fn marks_without_their_facts_are_reported() {
+fn facts_without_their_fields_are_reported() {
     check(oracle::<Files>(), "edge file.read file=f version=1   <- MARKS");
     check(oracle::<Files>(), "edge system.files node=0   <- MARKS");
 }

@@ -109,7 +109,7 @@ fn damage_is_reported() {
     check(oracle::<Ledger>(), "edge ledger.damaged ledger=l at=17   <- G1");
 }
 
-/// The writer's own marks are consistent in each of these; only what clients were told is wrong.
+/// The writer's own facts are consistent in each of these; only what clients were told is wrong.
 #[test]
 fn clients_are_told_other_numbers_or_events_than_were_written() {
     const APPENDED: &str = "
@@ -150,7 +150,7 @@ fn ledgers_have_nothing_to_do_with_each_other() {
 }
 
 #[test]
-fn marks_that_make_no_sense_are_reported() {
+fn invalid_facts_are_reported() {
     for story in [
         "edge ledger.acked ledger=l first=1   <- MARKS",
         "edge ledger.acked ledger=l digests=[1]   <- MARKS",

@@ -80,7 +80,7 @@ fn who_gives_up_or_ends_or_is_excused_waits_no_more() {
 }
 
 #[test]
-fn marks_without_sense_are_reported() {
+fn invalid_facts_are_reported() {
     check(oracle::<Locks>(), "edge lock.taken lock=l token=e   <- MARKS");
     check(oracle::<Locks>(), "edge lock.ticket token=e\nother lock.taken lock=l token=e   <- MARKS");
     check(oracle::<Locks>(), "edge lock.ticket token=e\nedge#2 lock.taken lock=l token=e   <- MARKS");
