@@ -50,7 +50,7 @@ pub mod supervision;
 pub use assertions::{Assertion, assertions};
 pub use component::admission;
 pub use component::facts::Facts;
-pub use component::family::Outline;
+pub use component::family::{Outline, OutlineLine};
 pub use component::memo::memoizing;
 pub use component::operator::{RESTORED, restore_record};
 pub use component::oracle::{DynOracle, OracleKind, Promise, Promises, Report, Violation};

@@ -39,8 +39,8 @@ pub struct Run {
     pub end: u64,
     /// How many earlier events are missing because there were too many.
     pub left_out: u64,
-    /// The children of all processes at the end, and what their supervisors decided, as lines of text.
-    pub tree: Vec<String>,
+    /// The children of all processes at the end, and what their supervisors decided.
+    pub tree: Vec<oracles::OutlineLine>,
 }
 
 /// A process.

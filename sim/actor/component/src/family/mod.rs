@@ -26,7 +26,7 @@ mod table;
 mod tree;
 
 pub use cell::blueprint;
-pub use outline::Outline;
+pub use outline::{Outline, OutlineLine};
 
 use crate::{Ctx, Question, Request, Service, Serving, To};
 use contract::plan::Directory;

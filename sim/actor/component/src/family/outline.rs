@@ -4,6 +4,7 @@ use super::Fact;
 use crate::Facts;
 use contract::plan::Plan;
 use contract::{Observed, ProcessId};
+use serde::Serialize;
 use std::collections::BTreeMap;
 
 /// The most members that are drawn for one process.
@@ -20,8 +21,17 @@ struct Member {
     starts: u64,
     state: String,
     is_gone: bool,
-    /// The latest ones, each with its supervisor's decision.
-    failures: Vec<String>,
+    /// The latest ones, each as its event and a description with its supervisor's decision.
+    failures: Vec<(u64, String)>,
+}
+
+/// A line of a tree.
+#[derive(Clone, Debug, Serialize)]
+pub struct OutlineLine {
+    /// The line with its indentation.
+    pub text: String,
+    /// The number of the event, if the line reports a failure.
+    pub failure: Option<u64>,
 }
 
 impl Outline {
@@ -43,12 +53,9 @@ impl Outline {
             Fact::Ended { why, restarts, .. } => (member.state, member.is_gone) = (why, !restarts),
             Fact::Decided { decision, .. } => {
                 let failure = std::mem::replace(&mut member.state, "failed".to_owned());
-                member.failures.push(format!(
-                    "{}, event {}: {failure} → {}",
-                    seen.at,
-                    seen.event,
-                    decision.replace("later", "it and its later siblings").replace('_', " ")
-                ));
+                let decision = decision.replace("later", "it and its later siblings").replace('_', " ");
+                let text = format!("{}, event {}: {failure} → {decision}", seen.at, seen.event);
+                member.failures.push((seen.event, text));
                 member.failures.drain(..member.failures.len().saturating_sub(FAILURES));
             }
             Fact::Watched { .. } | Fact::Told { .. } => {}
@@ -56,7 +63,8 @@ impl Outline {
     }
 
     /// The trees of all processes, or of one.
-    pub fn lines(&self, plan: &Plan, only: Option<ProcessId>) -> Vec<String> {
+    pub fn lines(&self, plan: &Plan, only: Option<ProcessId>) -> Vec<OutlineLine> {
+        let plain = |text| OutlineLine { text, failure: None };
         let mut lines = Vec::new();
         for (process, members) in self.0.iter().filter(|(process, _)| only.is_none_or(|only| only == **process)) {
             for (names, member) in members.iter().take(MEMBERS) {
@@ -64,10 +72,12 @@ impl Outline {
                 let (indent, state) =
                     ("│  ".repeat(names.len()), if member.state.is_empty() { "starting" } else { &member.state });
                 let starts = if member.starts > 1 { format!(" ({} starts)", member.starts) } else { String::new() };
-                lines.push(format!("{indent}{name}: {state}{starts}"));
-                lines.extend(member.failures.iter().map(|failure| format!("{indent}│  ! {failure}")));
+                lines.push(plain(format!("{indent}{name}: {state}{starts}")));
+                for (event, text) in &member.failures {
+                    lines.push(OutlineLine { text: format!("{indent}│  ! {text}"), failure: Some(*event) });
+                }
             }
-            lines.extend((members.len() > MEMBERS).then(|| format!("and {} more", members.len() - MEMBERS)));
+            lines.extend((members.len() > MEMBERS).then(|| plain(format!("and {} more", members.len() - MEMBERS))));
         }
         lines
     }

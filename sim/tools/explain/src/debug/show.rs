@@ -37,7 +37,8 @@ pub fn look(debugger: &Debugger, words: &[&str]) -> Result<Option<Vec<String>>, 
         }
         "tree" => {
             let process = second.map(|name| process(plan, name)).transpose()?;
-            (debugger.timeline.here.outline.lines(plan, process), "no children")
+            let lines = debugger.timeline.here.outline.lines(plan, process);
+            (lines.into_iter().map(|line| line.text).collect(), "no children")
         }
         "clocks" => (clocks(world), "no node"),
         "oracles" => (oracles(debugger), "no oracle waits for anything"),

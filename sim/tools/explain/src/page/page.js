@@ -233,11 +233,11 @@ function faults() {
 /// The children of each process, with their failures and what their supervisors decided.
 function tree() {
   if (!DATA.tree.length) return [];
-  const part = (text, nth) => {
-    const event = nth % 2 && RUNS.failing.events.find((event) => "event " + event.n === text);
-    return event ? element("button", { class: "link", type: "button", onclick: () => jumpTo(event) }, text) : text;
+  const line = ({ text, failure }) => {
+    const event = failure !== null && RUNS.failing.events.find((event) => event.n === failure);
+    const shown = event ? element("button", { class: "link", type: "button", onclick: () => jumpTo(event) }, text) : text;
+    return element("span", { class: failure === null ? "" : "here" }, shown, "\n");
   };
-  const line = (text) => element("span", { class: text.includes("│  ! ") ? "here" : "" }, ...(text + "\n").split(/(event \d+)/).map(part));
   return [element("div", { class: "card" }, element("h2", {}, "Supervision"), element("pre", { class: "code tree" }, ...DATA.tree.map(line)))];
 }
 

@@ -56,7 +56,11 @@ fn write_report(out: &mut Formatter<'_>, report: &Report, story: &[String]) -> f
         writeln!(out)?;
     }
     if !run.tree.is_empty() {
-        writeln!(out, "supervision\n  {}\n", run.tree.join("\n  "))?;
+        writeln!(out, "supervision")?;
+        for line in &run.tree {
+            writeln!(out, "  {}", line.text)?;
+        }
+        writeln!(out)?;
     }
     tell(out, run, &report.slice)?;
     compare(out, report)
