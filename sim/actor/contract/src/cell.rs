@@ -181,6 +181,11 @@ pub trait Blueprint: Send + Sync {
     fn tcp_segment(&self, _message: &dyn Payload) -> Option<TcpSegment> {
         None
     }
+    /// What reports show in place of a message to a hosted program, if they would otherwise cut through a secret.
+    #[doc(hidden)]
+    fn without_cut_secret(&self, _message: &dyn Payload) -> Option<Box<dyn Payload>> {
+        None
+    }
     /// What its machine answers while the process is down, as an operating system refuses a connection.
     fn answer_while_down(&self, _message: Box<dyn Payload>) -> Option<Box<dyn Payload>> {
         None

@@ -1,10 +1,11 @@
 //! A hosted program as a process of a plan.
 
+use crate::application::Harness;
 use crate::backend::{Backend, executable, function};
 use crate::linux::net::Orphans;
 use crate::linux::tasks::Tasks;
 use crate::linux::{End, Os};
-use crate::outside::{DIVERGED, Input, Outside, Tape, diverge};
+use crate::outside::{DIVERGED, Input, Outside, Tape, diverge, report_to};
 use crate::packet::Packet;
 use crate::setup::{Code, Setup};
 use contract::cell::{self, Blueprint, Cell, Stop};
@@ -14,8 +15,7 @@ use contract::program::Application;
 use contract::report::{PacketKind, TcpSegment, Wait};
 use contract::timer::Alarm;
 use contract::{Duration, Fact, Halt, Host, Inbox as _, Payload, ProcessId, Protocol, Time};
-use scenario::panics::Caught;
-use scenario::{Blame, Interruption, NodeLog, Unwound};
+use scenario::{Blame, Contact, Interruption, Report, Unwound};
 use std::cell::RefCell;
 use std::panic::{AssertUnwindSafe, catch_unwind, resume_unwind};
 use std::sync::Arc;
@@ -34,7 +34,7 @@ pub struct Program(pub Arc<Setup>);
 impl Blueprint for Program {
     fn boot(&self, host: &mut dyn Host) -> Result<Box<dyn Cell>, Halt> {
         self.0.install_files(host)?;
-        NodeLog::update(self.0.me, NodeLog::begin_incarnation);
+        report_to(host, Report::Started);
         let boot = Boot {
             setup: Arc::clone(&self.0),
             seed: host.random(),
@@ -67,6 +67,11 @@ impl Blueprint for Program {
         packet_in(message.clone_box())?.tcp_segment()
     }
 
+    fn without_cut_secret(&self, message: &dyn Payload) -> Option<Box<dyn Payload>> {
+        let mask = Some(&self.0.mask).filter(|mask| mask.longest() > 0)?;
+        Some(Box::new(packet_in(message.clone_box())?.without_cut_secret(mask)?))
+    }
+
     fn answer_while_down(&self, message: Box<dyn Payload>) -> Option<Box<dyn Payload>> {
         Some(Box::new(packet_in(message)?.refusal()?))
     }
@@ -90,7 +95,8 @@ impl Boot {
         outside.conditions = self.conditions.unwrap_or_default();
         outside.is_simulated = self.conditions.is_some();
         outside.has_tmpfs = outside.is_simulated && self.setup.capabilities.has_tmpfs;
-        let mut os = Os::new(&self.setup, outside);
+        let conditions = outside.conditions;
+        let mut os = Os::new(&self.setup, outside, |random| Box::new(Harness::new(&self.setup, conditions, random)));
         os.threads.is_varied = self.varies_threads;
         os
     }
@@ -166,7 +172,7 @@ fn waits(boot: &Boot, tape: &Tape) -> Vec<Wait> {
     process.os().ask_for_stacks();
     let now = process.os().outside.now;
     process.turn(now, Input::Time, None);
-    let mut waits = process.os().failure.take_waits();
+    let mut waits = process.os().deadlock.take_waits();
     // A stack is costly, and only now is it known which ones are needed.
     if !waiting.is_empty() {
         waits.extend(Tasks::describe(&watched(Tasks::with_stacks_of(&waiting)).waiting_tasks()));
@@ -200,10 +206,10 @@ impl Hosted {
         }
         let os = state.process(&self.boot).os();
         if os.busy.has_unproved_loop {
-            NodeLog::update(self.boot.setup.me, NodeLog::note_unproved_loop);
+            report_to(host, Report::UnprovedLoop);
         }
         if os.setup.capabilities.has_loader {
-            NodeLog::update(self.boot.setup.me, |log| log.count_system_calls(os.pace.calls()));
+            report_to(host, Report::SystemCalls(os.pace.calls()));
         }
         self.awaits_healing = os.wants(Notice::Healed);
         let mut due = os.due();
@@ -231,7 +237,7 @@ impl Hosted {
 
     fn receive(&mut self, from: ProcessId, Inbox::Packet(packet): Inbox, host: &mut dyn Host) -> Result<(), Stop> {
         if self.boot.setup.capabilities.has_loader && from != self.boot.setup.me && packet.has_data() {
-            NodeLog::update(self.boot.setup.me, |log| log.contacts.note_data());
+            report_to(host, Report::Contact(Contact::Receives));
         }
         Ok(self.turn(Input::Packet { from, packet }, host)?)
     }
@@ -252,11 +258,7 @@ fn ended(end: End, os: &Os, host: &mut dyn Host) -> Result<(), Halt> {
         }
         (End::Succeeded, RoleKind::System) => {}
         (End::Succeeded, RoleKind::Workload) => host.mark(Fact::new("workload.done")),
-        (End::Failed(why), RoleKind::System) => return halt(why, os, host),
-        (End::Failed(why), RoleKind::Workload) => {
-            let caught = Caught::new(format!("a client failed: {why}"), os.setup.role.to_owned());
-            return ended(End::Unwound(Interruption::Failed(Blame::Program).payload(caught)), os, host);
-        }
+        (End::Failed(why), _) => return halt(why, os, host),
     }
     Ok(())
 }

@@ -3,13 +3,15 @@
 //! Users see this crate as `stormproof::hosted`, which adds `Sim` and has the overview.
 //! It needs Linux 5.11 with glibc on x86-64; elsewhere the crate is empty.
 
-// A `backend` runs the program, `abi` decodes its system calls, and `linux` answers them. `outside` connects that
-// Linux to the simulator, and `cell` makes it a process of a plan.
+// A `backend` runs the program, `abi` decodes its system calls, and `linux` answers them. `application` observes and
+// drives that Linux, `outside` connects it to the simulator, and `cell` makes it a process of a plan.
 #![cfg(all(target_os = "linux", target_arch = "x86_64", target_env = "gnu"))]
 
 #[allow(unsafe_code, reason = "it reads and writes a program's memory")]
 mod abi;
 mod addresses;
+#[forbid(unsafe_code)]
+mod application;
 mod backend;
 mod bytecode;
 mod cell;
@@ -24,7 +26,6 @@ mod packet;
 mod role;
 mod root;
 mod setup;
-mod shell;
 mod shortage;
 pub mod store;
 mod volume;
@@ -38,13 +39,13 @@ pub use role::{Main, Outcome, client, executable, system};
 #[doc(hidden)]
 pub use {
     abi::support::{Support, system_calls},
+    application::shell::fuzz_shell,
     backend::executable::fuzz_executable,
     backend::x86::fuzz_instructions,
     linux::busy_wait::limit_slices,
     linux::net::fuzz::fuzz_packets,
     linux::overlay::fuzz_record,
     role::with_executables,
-    shell::fuzz_shell,
 };
 
 /// What the functions of a `Sim` return.

@@ -3,6 +3,7 @@
 use crate::addresses::is_group;
 use contract::Blob;
 use contract::report::{PacketKind, TcpSegment};
+use scenario::Mask;
 use serde::{Deserialize, Serialize};
 use std::fmt;
 use std::hash::{Hash, Hasher};
@@ -146,6 +147,21 @@ impl Packet {
             _ => return None,
         };
         Some(TcpSegment { from, to, offset, data })
+    }
+
+    /// Overwrites a secret of which `Debug` would show only a part. The length stays, for the decoders of streams.
+    pub(crate) fn without_cut_secret(mut self, mask: &Mask) -> Option<Packet> {
+        let (Body::Datagram { data, .. }
+        | Body::Classed { data, .. }
+        | Body::Segment(Segment { content: Content::Data(data), .. })) = &mut self.body
+        else {
+            return None;
+        };
+        let secret = Some(mask.secret_around(data, SHOWN_BYTES)).filter(|secret| !secret.is_empty())?;
+        let mut bytes = data.to_vec();
+        bytes[secret].fill(b'*');
+        *data = bytes.into();
+        Some(self)
     }
 
     /// A machine's reply if it has no socket for this packet, as while its process is down.

@@ -1,9 +1,9 @@
 //! The plan of one hosted process.
 
 use crate::addresses;
+use crate::application::shell;
 use crate::linux::capabilities::Capabilities;
 use crate::mounts::Mounts;
-use crate::shell;
 use crate::volume::Volume;
 use contract::disk::Disk;
 use contract::knobs::Knobs;
@@ -14,7 +14,7 @@ use contract::program::{
 use contract::{DiskError, Halt, Host, Open, ProcessId};
 use scenario::application::shell::plain_words;
 use scenario::template::{self, Node};
-use scenario::{PROJECT, SHELL, Surroundings, resolve_in};
+use scenario::{Mask, PROJECT, SHELL, Surroundings, resolve_in};
 use std::collections::{BTreeMap, BTreeSet};
 use std::ffi::CString;
 use std::sync::Arc;
@@ -111,6 +111,7 @@ pub(crate) struct Setup {
     /// Each variable of the environment has the form `NAME=value`.
     pub env: Vec<CString>,
     pub files: InitialFiles,
+    pub mask: Mask,
 }
 
 impl Setup {
@@ -126,6 +127,7 @@ impl Setup {
             role,
             env: Vec::new(),
             files: InitialFiles::new(),
+            mask: Mask::of_programs(site.directory),
             name,
             processes: site.directory.entries().to_vec(),
             aliases: aliases(site.directory),
@@ -156,6 +158,26 @@ impl Setup {
 
     pub fn application(&self) -> Option<&Application> {
         Some(&self.executable()?.application)
+    }
+
+    /// Whether the node may still run commands after its own program has ended.
+    pub fn has_later_commands(&self) -> bool {
+        self.application().is_some_and(|it| it.finally.is_some() || it.takes_steps())
+    }
+
+    /// Whether the node is an outside service, which answers on all TCP ports without a program.
+    pub fn is_served_by_observer(&self) -> bool {
+        self.application().is_some_and(|it| it.outside.is_some())
+    }
+
+    /// Whether its `localhost` may lead to other nodes.
+    pub fn shares_loopback(&self) -> bool {
+        self.application().is_some_and(|it| !it.has_own_loopback)
+    }
+
+    /// The folder of its test template. All its files may be executed: often only a Dockerfile sets their mode.
+    pub fn folder_of_scripts(&self) -> Option<&str> {
+        Some(&self.application()?.test_template.as_ref()?.folder)
     }
 
     pub fn checkpoints(&self) -> &Checkpoints {

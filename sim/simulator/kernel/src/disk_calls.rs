@@ -130,7 +130,7 @@ impl ProcessHost<'_> {
         if room < wanted
             && let Some(quota) = self.disk().lowest_quota()
         {
-            self.world.faults.fired(quota.slot);
+            self.world.faults.fired_on_disk(self.local, quota.slot, self.node);
         }
         let may_be_full = started.is_faulty || self.bypasses_device();
         if may_be_full { room.min(self.last_room(wanted)) } else { room }

@@ -2,6 +2,7 @@
 
 use crate::draw::Identity;
 use crate::fault::FaultCount;
+use crate::impacts::{Impact, Impacts};
 use contract::{NodeId, ProcessId};
 use std::collections::BTreeSet;
 
@@ -32,6 +33,7 @@ pub(crate) struct FaultState {
     decisions: Vec<Decision>,
     /// Nodes on which durable data has been destroyed.
     damaged: BTreeSet<NodeId>,
+    pub impacts: Impacts,
 }
 
 /// The state of one fault slot.
@@ -65,6 +67,7 @@ impl FaultState {
             counts: vec![FaultCount::default(); slots],
             decisions: Vec::new(),
             damaged: BTreeSet::new(),
+            impacts: Impacts::default(),
         }
     }
 
@@ -81,10 +84,12 @@ impl FaultState {
     }
 
     /// Prevents further occurrences, and ends the active ones in the core. `in_core` has an entry for each node.
-    pub fn heal(&mut self, in_core: &[bool]) {
+    pub fn heal(&mut self, now: u64, in_core: &[bool]) {
         self.is_active = false;
-        for slot in &mut self.slots {
-            slot.active.retain(|node| !in_core[node.0 as usize]);
+        for (slot, state) in self.slots.iter_mut().enumerate() {
+            for node in state.active.extract_if(.., |node| in_core[node.0 as usize]) {
+                self.impacts.record(slot, node, Impact::Occurrence, now);
+            }
         }
     }
 
@@ -146,6 +151,13 @@ impl FaultState {
         self.counts[slot].fired += 1;
     }
 
+    /// Counts an error that a fault has given to a disk call.
+    #[cold]
+    pub fn fired_on_disk(&mut self, at: u64, slot: usize, node: NodeId) {
+        self.fired(slot);
+        self.impacts.record(slot, node, Impact::DiskError, at);
+    }
+
     /// Counts and logs a fault's effect on a message.
     pub fn fired_on_message(&mut self, now: u64, slot: usize, node: NodeId, message: Identity) {
         self.fired(slot);
@@ -200,6 +212,11 @@ impl FaultState {
 
     /// Records that the current occurrence of a slot affects `victims`; `target` is the one that was drawn.
     pub fn activate(&mut self, now: u64, slot: usize, target: NodeId, victims: &[NodeId]) {
+        // An occurrence may begin before the previous one has ended.
+        self.deactivate(now, slot);
+        for victim in victims {
+            self.impacts.record(slot, *victim, Impact::Occurrence, u64::MAX);
+        }
         let state = &mut self.slots[slot];
         state.active = victims.to_vec();
         let key = u64::from(state.occurrence);
@@ -220,7 +237,10 @@ impl FaultState {
     }
 
     /// Ends the current occurrence; returns the nodes that it affected.
-    pub fn deactivate(&mut self, slot: usize) -> Vec<NodeId> {
+    pub fn deactivate(&mut self, now: u64, slot: usize) -> Vec<NodeId> {
+        for victim in &self.slots[slot].active {
+            self.impacts.record(slot, *victim, Impact::Occurrence, now);
+        }
         std::mem::take(&mut self.slots[slot].active)
     }
 }

@@ -25,7 +25,7 @@ impl World {
     pub fn heal_core(&mut self, core: &[NodeId]) {
         let in_core: Vec<bool> = self.node_ids().map(|node| core.contains(&node)).collect();
         self.run_all_pending_crashes();
-        self.faults.heal(&in_core);
+        self.faults.heal(self.now, &in_core);
         self.net.heal(&in_core, self.now);
         if let Some(servers) = &mut self.servers {
             servers.heal(self.now);

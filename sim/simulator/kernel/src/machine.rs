@@ -5,14 +5,19 @@ use crate::disk::{Doer, FileSystem};
 use crate::disk_fault::DiskEffect;
 use crate::draw::{Identity, Purpose, Step};
 use crate::fault::FaultVariant;
+use crate::impacts::Impact;
 use crate::span::FOREVER;
 use crate::syscall::ProcessHost;
 use crate::tmpfs::Tmpfs;
 use crate::world::World;
 use contract::cell::Blueprint;
 use contract::disk::Storage;
-use contract::machine::{Attributes, Claim, Conditions, DiskTiming, InodeId, InodeMetadata, Machine, Update};
+use contract::machine::{
+    Attributes, Claim, Conditions, DiskTiming, FaultId, InodeId, InodeMetadata, Machine, Symptom, Update,
+};
+use contract::time::nanos;
 use contract::{DiskError, Duration, File, Halt, ProcessId, Time, Wall};
+use std::any::Any;
 use std::ops::Range;
 
 /// The nanoseconds of a call for which only a thread waits. Its effect lies in the middle, apart from all others.
@@ -170,6 +175,7 @@ impl Machine for ProcessHost<'_> {
             let variant = spec.fault().and_then(|fault| fault.variant);
             if variant == Some(FaultVariant::DnsFailure) && faults.victims(slot).contains(&self.node) {
                 faults.fired(slot);
+                faults.impacts.record(slot, self.node, Impact::FailedLookup, self.local);
                 return true;
             }
         }
@@ -215,6 +221,24 @@ impl Machine for ProcessHost<'_> {
 
     fn claimants(&self, claim: Claim) -> &[ProcessId] {
         self.world.work.claims.get(&claim).map_or(&[], Vec::as_slice)
+    }
+
+    fn monitor(&mut self) -> Option<&mut dyn Any> {
+        Some(self.world.monitor.0.as_deref_mut()?)
+    }
+
+    fn fault_behind(&self, symptom: Symptom, within: Duration) -> Option<FaultId> {
+        self.world.fault_behind(self.process, symptom, self.local.saturating_sub(nanos(within)))
+    }
+
+    fn name_fault(&self, FaultId { slot, victim }: FaultId) -> String {
+        let spec = &self.world.slots[slot as usize];
+        let what = if spec.fault().is_some() { "fault" } else { "action" };
+        format!(
+            "the {what} `{}` on {}",
+            spec.detail().unwrap_or(spec.name()),
+            self.world.plan.nodes[victim.0 as usize].name
+        )
     }
 
     fn note_socket_change(&mut self, sent: u64) {

@@ -8,7 +8,9 @@ use crate::syscall::ProcessHost;
 use crate::world::World;
 use contract::disk::{Space, Stat, Storage};
 use contract::host::{Identity, Liveness};
-use contract::machine::{Attributes, Claim, Conditions, DiskTiming, InodeId, InodeMetadata, Machine, Update};
+use contract::machine::{
+    Attributes, Claim, Conditions, DiskTiming, FaultId, InodeId, InodeMetadata, Machine, Symptom, Update,
+};
 use contract::report::ProcessEvent;
 use contract::step::Steps;
 use contract::timer::Alarm;
@@ -36,9 +38,16 @@ impl World {
         self.trace.notes.as_ref().is_some_and(|notes| notes.has_contents)
     }
 
+    /// The payload for reports.
+    pub(crate) fn shown_payload(&self, message: &Message) -> Box<dyn Payload> {
+        let receiver = self.processes.get(message.to.0 as usize);
+        let masked = receiver.and_then(|it| it.blueprint.without_cut_secret(&*message.payload));
+        masked.unwrap_or_else(|| message.payload.clone())
+    }
+
     #[cold]
     pub(crate) fn narrate_message(&mut self, event: u64, message: &Message) {
-        let payload = message.payload.clone();
+        let payload = self.shown_payload(message);
         self.narrate(event, Note::Message { identity: message.identity.0, sent: Time(message.sent), payload });
     }
 
@@ -270,6 +279,15 @@ impl Machine for Narrator<'_, '_> {
     }
     fn claimants(&self, claim: Claim) -> &[ProcessId] {
         self.host.claimants(claim)
+    }
+    fn monitor(&mut self) -> Option<&mut dyn std::any::Any> {
+        self.host.monitor()
+    }
+    fn fault_behind(&self, symptom: Symptom, within: Duration) -> Option<FaultId> {
+        self.host.fault_behind(symptom, within)
+    }
+    fn name_fault(&self, fault: FaultId) -> String {
+        self.host.name_fault(fault)
     }
     fn note_socket_change(&mut self, sent: u64) {
         self.host.note_socket_change(sent);

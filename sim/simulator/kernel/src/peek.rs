@@ -54,8 +54,8 @@ impl World {
         let parked = self.processes.iter().flat_map(|process| &process.mailbox).map(|event| (None, event));
         let queued = self.queue.dated().map(|(time, event)| (Some(Time(time)), event));
         let transit = |(arrives, event): (Option<Time>, &Event)| {
-            let Event::Message(Message { from, to, sent, payload, .. }) = event else { return None };
-            let text = format!("{payload:?}");
+            let Event::Message(message @ Message { from, to, sent, .. }) = event else { return None };
+            let text = format!("{:?}", self.shown_payload(message));
             Some(Transit { from: *from, to: *to, sent: Time(*sent), arrives, text })
         };
         let mut all: Vec<Transit> = parked.chain(queued).filter_map(transit).collect();

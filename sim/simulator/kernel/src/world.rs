@@ -14,6 +14,7 @@ use crate::fault::FaultSpec;
 use crate::fault_state::FaultState;
 use crate::limits::HostLimits;
 use crate::lowered::Lowered;
+use crate::monitor::LentMonitor;
 use crate::net::Net;
 use crate::note::Note;
 use crate::operator::Operator;
@@ -89,6 +90,7 @@ pub struct World {
     /// A reused buffer for encoding messages.
     pub(crate) scratch: Vec<u8>,
     pub(crate) filled_pages: FilledPages,
+    pub(crate) monitor: LentMonitor,
 }
 
 impl World {
@@ -127,6 +129,7 @@ impl World {
             },
             scratch: Vec::with_capacity(256),
             filled_pages: FilledPages::default(),
+            monitor: LentMonitor::default(),
             settings: Arc::new(Settings {
                 faults: Vec::new(),
                 expected_panic: settings.expected_panic.clone(),

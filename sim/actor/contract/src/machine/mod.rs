@@ -4,9 +4,10 @@ mod inodes;
 
 pub use inodes::{ALL_BYTES, Attributes, InodeId, InodeMetadata, LinuxFs, Update};
 
-use crate::address::ProcessId;
+use crate::address::{NodeId, ProcessId};
 use crate::disk::{DiskError, File, Storage};
 use crate::time::{Duration, Time};
+use std::any::Any;
 use std::ops::Range;
 
 /// See [`Machine::tmpfs`].
@@ -59,6 +60,12 @@ pub trait Machine {
     fn claim(&mut self, claim: Claim);
     /// The nodes that have made a claim, in the order in which they did.
     fn claimants(&self, claim: Claim) -> &[ProcessId];
+    /// Whoever keeps the reports of this run's programs. Reporting to it changes no event and no fingerprint.
+    fn monitor(&mut self) -> Option<&mut dyn Any>;
+    /// An injected fault that can have caused a symptom within the last `within`. Asking changes nothing.
+    fn fault_behind(&self, symptom: Symptom, within: Duration) -> Option<FaultId>;
+    /// Names a fault and its victim, as in ``the fault `pause` on web-0``.
+    fn name_fault(&self, fault: FaultId) -> String;
     /// The mode, times and link count of a file.
     fn inode_metadata(&mut self, _inode: InodeId) -> InodeMetadata {
         InodeMetadata::default()
@@ -83,6 +90,34 @@ pub enum Claim {
     BorrowedPort(u16),
     /// It has reported `setup_complete`, as the Antithesis SDKs do.
     SetupComplete,
+    /// It has tried to connect to this node.
+    CallerOf(ProcessId),
+}
+
+/// What a program has met, and a fault may have caused.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Symptom {
+    /// The disk of this node has refused a call.
+    DiskError(ProcessId),
+    /// A call to the program's own disk does not return.
+    HungDisk,
+    /// Its name server has failed.
+    FailedLookup,
+    /// Its own node has stood still.
+    Pause,
+    /// A process of this peer has gone away.
+    Exit(ProcessId),
+    /// This peer is unreachable, slow or out of service, perhaps because of a node that it calls in turn.
+    Outage(ProcessId),
+}
+
+/// A fault and one of its victims.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct FaultId {
+    /// Its place among the faults of the run.
+    pub slot: u32,
+    /// The node that it has struck.
+    pub victim: NodeId,
 }
 
 /// What the seed may vary in a program.

@@ -66,6 +66,9 @@ pub const USER: u32 = 1000;
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct Errno(pub i32);
 
+/// The device whose lines the observer of a Linux supplies, without its leading slash.
+pub const FEED: &str = "dev/steps";
+
 /// Calls that Linux does not have, from our C library and our signal handler.
 pub mod private {
     /// Starts a thread: its function, its argument and the size of its stack.
@@ -77,6 +80,7 @@ pub mod private {
     pub const PANIC: i64 = 0x5003;
     /// A panic is about to unwind. Returns only if the scenario expects it.
     pub const UNWIND: i64 = 0x5004;
+    /// Whether an allocation has failed before.
     pub const ABORT: i64 = 0x5005;
     /// The function with this stub was called.
     pub const REFUSE: i64 = 0x5006;

@@ -28,7 +28,7 @@ pub(crate) enum Syscall<'c> {
     System(SystemCall<'c>),
     End(EndCall<'c>),
     Fact(GuestFact<'c>),
-    Step(StepCall<'c>),
+    Observer(ObserverCall<'c>),
     Waker(WakerCall),
     Signal(super::signal::SignalCall<'c>),
     Process(super::process::ProcessCall<'c>),
@@ -90,8 +90,9 @@ pub(crate) enum WakerCall {
     Drop { data: usize },
 }
 
+/// A private call of [`steps`](crate::steps), which Linux passes on to its observer.
 #[derive(Clone, Copy)]
-pub(crate) enum StepCall<'c> {
+pub(crate) enum ObserverCall<'c> {
     Next { has_more: bool },
     Begin,
     Draw { drawn: u64, bound: u64 },
@@ -333,7 +334,7 @@ pub(crate) enum EndCall<'c> {
     Fail { error: Text<'c> },
     Panic { message: Text<'c>, place: Text<'c> },
     Unwind,
-    Abort,
+    Abort { is_out_of_memory: bool },
     Refuse { stub: usize },
     Spin,
     Crash { signal: i32, is_overflow: bool, is_null: bool },

@@ -2,9 +2,8 @@
 
 use super::layout::{Backing, Layout};
 use crate::abi::{Errno, MAPPINGS_MAX, PAGE, Registers};
-use crate::linux::Os;
+use crate::linux::{IoError, Observation, Os, Problem};
 use libc::EINVAL;
-use scenario::Blame;
 
 /// `msync`.
 pub fn sync(layout: &Layout, os: &mut Os, &[_, at, len, flags, ..]: &Registers) -> Result<usize, Errno> {
@@ -30,9 +29,19 @@ pub fn backing(
     Ok(view.map(|view| Backing { view, offset: offset as u64 }))
 }
 
-/// Ends the run if a call has failed for the number of mappings. Linux allows more, so no program need cope with that.
-pub(super) fn check_count(layout: &Layout, os: &mut Os, result: Result<usize, Errno>) {
-    if result == Err(Errno(libc::ENOMEM)) && layout.len() >= MAPPINGS_MAX {
-        os.fail_as(Blame::Limit, format!("a process has {MAPPINGS_MAX} mappings: map fewer files, or look for a leak"));
+/// Reports a call that has found no memory.
+pub(super) fn check_memory(layout: &Layout, os: &mut Os, registers: &Registers, result: Result<usize, Errno>) {
+    let [number, _, _, _, flags, ..] = *registers;
+    if result != Err(Errno(libc::ENOMEM)) {
+        return;
+    }
+    if layout.len() >= MAPPINGS_MAX {
+        // Linux allows more, so no program need cope with that.
+        os.give_up(Problem::Limit(format!(
+            "a process has {MAPPINGS_MAX} mappings: map fewer files, or look for a leak"
+        )));
+    } else if number as i64 == libc::SYS_mmap && flags as i32 & libc::MAP_HUGETLB == 0 {
+        // Programs try huge pages and the other calls, and have a fallback.
+        os.observe(Observation::Error(IoError::OutOfMemory));
     }
 }

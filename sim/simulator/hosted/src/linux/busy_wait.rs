@@ -11,7 +11,7 @@
 //! run is inconclusive.
 
 use super::call::Wait;
-use super::{Next, Os};
+use super::{Next, Os, Problem};
 use crate::abi::{PAGE, SPIN_SECONDS, TICKS_PER_SECOND};
 use contract::Duration;
 use std::cell::Cell;
@@ -246,10 +246,10 @@ impl Os {
     /// Fails the run of a thread whose slice has ended near the time limit.
     #[cold]
     pub(super) fn fail_borderline(&mut self) -> Next {
-        self.fail_in_program(format!(
+        self.give_up(Problem::Overrun(format!(
             "a thread computed for about {SPIN_SECONDS} s without a system call, so the run depends on the speed \
                  of this machine: call `sched_yield` in its loop"
-        ));
+        )));
         Next::Retry
     }
 

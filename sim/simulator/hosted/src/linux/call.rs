@@ -4,7 +4,6 @@ use super::ids::Handle;
 use crate::abi::memory::In;
 use crate::abi::{Errno, Registers, table};
 use contract::{Duration, Time};
-use scenario::Blame;
 
 /// A call in progress. One that has to wait is attempted again whenever its thread wakes.
 #[derive(Clone, Copy, Debug)]
@@ -114,7 +113,8 @@ pub struct Refusal {
     /// Completes "… is not simulated".
     pub what: String,
     pub remedy: &'static str,
-    pub blame: Blame,
+    /// Whether only its size is the reason.
+    pub is_limit: bool,
 }
 
 /// Something that Linux may have, and the simulator does not.
@@ -147,13 +147,13 @@ pub fn errno<T>(number: i32) -> Result<T, Stop> {
 /// Ends the run because the simulator does not support a call.
 #[cold]
 pub fn refuse<T>(what: impl Into<String>, remedy: &'static str) -> Result<T, Stop> {
-    Err(Stop::Refused(Box::new(Refusal { what: what.into(), remedy, blame: Blame::Simulator })))
+    Err(Stop::Refused(Box::new(Refusal { what: what.into(), remedy, is_limit: false })))
 }
 
 /// Ends the run because a call would exceed one of the simulator's limits.
 #[cold]
 pub fn exceed<T>(what: String, remedy: &'static str) -> Result<T, Stop> {
-    Err(Stop::Refused(Box::new(Refusal { what, remedy, blame: Blame::Limit })))
+    Err(Stop::Refused(Box::new(Refusal { what, remedy, is_limit: true })))
 }
 
 pub fn duration(span: libc::timespec) -> Result<Duration, Stop> {

@@ -1,11 +1,11 @@
 //! File descriptors, and the calls that work on all kinds of them.
 
-use super::Os;
 use super::call::{Call, Reply, Stop, Wait, errno};
 use super::commands::store_count;
 use super::ids::{FileId, Handle, SocketId};
 use super::poll::{Epoll, Interest};
 use super::time::Timer;
+use super::{Observation, Os, Transfer};
 use crate::abi::memory::{Sink, Source};
 use crate::abi::syscall::DescriptorCall;
 use crate::addresses;
@@ -48,12 +48,12 @@ pub enum Object {
     Zero,
     /// `/dev/urandom`.
     Random,
-    /// `/dev/facts` or its twin for SDKs, with the beginning of a line.
-    Facts(Dialect, Vec<u8>),
+    /// `/dev/facts` or its twin for SDKs.
+    Facts(Dialect),
     /// `/dev/healed`, which ends when the faults do.
     Healed,
-    /// `/dev/steps`, with the rest of a line.
-    Steps(Vec<u8>),
+    /// The device [`FEED`](crate::abi::FEED), with the rest of a line.
+    Feed(Vec<u8>),
 }
 
 /// The format of a program's reports. An SDK also writes events of any name, which would be mistakes in `/dev/facts`.
@@ -329,10 +329,11 @@ impl Os {
             Object::Netlink => return self.netlink_read(handle, into, 0),
             Object::Healed => return if self.readiness(handle) == 0 { self.block(handle) } else { Ok(0) },
             Object::Null | Object::Output | Object::Facts(..) => return Ok(0),
-            Object::Steps(rest) => {
-                let mut rest = if rest.is_empty() && into.len() > 0 { self.step_line()? } else { std::mem::take(rest) };
+            Object::Feed(rest) => {
+                let mut rest =
+                    if rest.is_empty() && into.len() > 0 { self.next_feed_line()? } else { std::mem::take(rest) };
                 let count = into.scatter(0, &rest)?;
-                self.descriptors[handle].object = Object::Steps(rest.split_off(count));
+                self.descriptors[handle].object = Object::Feed(rest.split_off(count));
                 return Ok(count);
             }
             &mut Object::Signals { set, .. } => return self.read_signal(handle, set, into),
@@ -352,6 +353,27 @@ impl Os {
         if count == 0 { self.block(handle) } else { Ok(into.scatter(0, &count.to_ne_bytes())?) }
     }
 
+    fn next_feed_line(&mut self) -> Result<Vec<u8>, Stop> {
+        self.with_observer(|observer, linux| observer.feed(linux)).unwrap_or(errno(libc::EIO))
+    }
+
+    /// Programs take these devices for regular files, and SDKs report nothing if any call on them fails.
+    pub(super) fn is_for_facts(&self, descriptor: i32) -> bool {
+        self.handle(descriptor).is_ok_and(|it| matches!(self.descriptors[it].object, Object::Facts(..)))
+    }
+
+    /// A write to the descriptor of the standard error, which the observer hears wherever that leads.
+    fn write_error(&mut self, call: &mut Call, handle: Handle, from: Source<'_>) -> Reply {
+        let object = &self.descriptors[handle].object;
+        let (is_output, is_discarded) = (matches!(object, Object::Output), matches!(object, Object::Null));
+        let count = self.write(call, handle, from)?;
+        if !is_output && self.setup.capabilities.has_loader {
+            let bytes = &from.gather(0, count).unwrap_or_default();
+            self.observe_transfer(Transfer::ErrorStream { bytes, is_discarded });
+        }
+        Ok(count)
+    }
+
     pub(super) fn write(&mut self, call: &mut Call, handle: Handle, from: Source<'_>) -> Reply {
         match &mut self.descriptors[handle].object {
             &mut Object::Socket(socket) => self.socket_write(call, handle, socket, from),
@@ -361,10 +383,7 @@ impl Os {
             &mut Object::Fifo { inode } => self.fifo_write(call, handle, inode, from),
             Object::Null | Object::Zero | Object::Random => Ok(from.len()),
             Object::Output => {
-                let bytes = from.gather(0, usize::MAX)?;
-                self.capture(handle, &bytes);
-                self.print(&bytes);
-                self.hear_output(&bytes);
+                self.observe_transfer(Transfer::Output { handle, bytes: &from.gather(0, usize::MAX)? });
                 Ok(from.len())
             }
             Object::Counter { value, .. } => {
@@ -377,8 +396,11 @@ impl Os {
                 self.changed.push(handle);
                 Ok(added.len())
             }
-            Object::Facts(..) => self.write_facts(handle, from),
-            Object::Epoll(_) | Object::Timer(_) | Object::Signals { .. } | Object::Steps(_) | Object::Healed => {
+            &mut Object::Facts(dialect) => {
+                self.observe_transfer(Transfer::Facts { handle, dialect, bytes: &from.gather(0, usize::MAX)? });
+                Ok(from.len())
+            }
+            Object::Epoll(_) | Object::Timer(_) | Object::Signals { .. } | Object::Feed(_) | Object::Healed => {
                 errno(libc::EINVAL)
             }
         }
@@ -458,7 +480,7 @@ impl Os {
             Some(Object::Socket(socket)) => self.socket_close(socket),
             Some(Object::File(file)) => self.file_close(file),
             Some(Object::Fifo { inode }) => self.fifo_close(handle, inode),
-            Some(Object::Facts(dialect, unfinished)) => self.report_line(dialect, &unfinished),
+            Some(Object::Facts(dialect)) => self.observe(Observation::FactsClosed { handle, dialect }),
             Some(Object::Healed) => _ = self.descriptors.awaiting_healing.remove(&handle),
             Some(Object::Timer(_)) => self.clock.close_timer(handle),
             Some(Object::Inotify) => _ = self.files.watchers.all.remove(&handle),

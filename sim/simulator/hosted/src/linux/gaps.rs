@@ -1,11 +1,10 @@
 //! Answers what is not simulated, and reports each answer that may differ from that of Linux.
 
-use super::Os;
 use super::call::{Gap, Reply, Stop, decline, errno, lack, refuse};
+use super::{Observation, Os};
 use crate::abi::flags::{self, Missing};
 use crate::abi::table::{self, Level};
 use crate::abi::{Errno, Registers, names};
-use scenario::{Unsimulated, is_strict, report_unsimulated};
 
 const WITHOUT_STRICT: &str = "remove `strict` from [program.ROLE], so that the program gets an error instead";
 const AS_EXECUTABLE: &str = "run the program as an executable, with `Sim::executable` or a `path` in [program.ROLE]";
@@ -55,8 +54,7 @@ impl Os {
 
     #[cold]
     fn fail_or_refuse(&mut self, Gap { what, error, has_fallback }: Gap) -> Reply {
-        let role = self.setup.role;
-        if !has_fallback && self.outside.recorded(|| is_strict(role).into()) != 0 {
+        if !has_fallback && self.outside.is_strict(self.setup.role) {
             return refuse(what, WITHOUT_STRICT);
         }
         self.note_difference(&what, &names::error(error));
@@ -77,19 +75,15 @@ impl Os {
         self.note_difference(what, "ignored");
     }
 
-    /// Adds an answer to the verdict, the story and the trace. None of them can change the run.
+    /// Reports an answer, which cannot change the run.
     #[cold]
     pub(super) fn note_difference(&mut self, what: &str, answer: &str) {
         if self.outside.is_replay() {
             return;
         }
-        let difference = Unsimulated::new(self.process().program(), what, answer);
         self.trace_remark(format_args!("not simulated: {what}"));
-        // A program may repeat the call for each request, which would crowd out the rest of a story.
-        if self.diagnostics.note_gap(difference.summary()) {
-            self.outside.narrate(format_args!("not simulated: {}", difference.summary()));
-        }
-        report_unsimulated(difference);
+        let [program, what, answer] = [self.process().program(), what, answer].map(str::to_owned);
+        self.observe(Observation::Gap { program, what, answer });
     }
 }
 

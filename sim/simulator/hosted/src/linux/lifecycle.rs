@@ -4,12 +4,11 @@ use super::call::{Reply, Stop, Wait, errno, exceed};
 use super::pending::Signals;
 use super::process::{Exit, INIT, Process, State};
 use super::threads::ThreadId;
-use super::{End, Os};
+use super::{Observation, Os};
 use crate::abi::plain::zeroed;
 use crate::abi::process::{ChildReport, ChildWait, ProcessCall};
 use crate::setup::Command;
 use contract::plan::RoleKind;
-use scenario::NodeLog;
 use std::sync::Arc;
 
 /// The most calls of `fork` and `execve` since a node started. A script that runs `sleep 1` for hours stays below it.
@@ -29,6 +28,7 @@ impl Os {
         self.descriptors.retain(&handles);
         self.processes.add_child(id);
         self.note_manager();
+        self.observe(Observation::Forked { child: id });
         Ok(thread)
     }
 
@@ -63,21 +63,17 @@ impl Os {
     /// Ends the current process. The node ends with the first one, unless that has left a daemon behind.
     /// A planned stop waits for all of them.
     pub(super) fn exit(&mut self, exit: Exit) {
-        let id = self.process().id;
-        self.examine_last_words(exit);
-        if let Some(shell) = self.process_mut().failed_shell.take().filter(|shell| *shell != id) {
-            self.within(shell, |os| os.exit(exit));
-        }
+        let Process { id, parent, is_auxiliary, .. } = *self.process();
+        self.observe(Observation::Exiting { process: id, parent, is_auxiliary, exit });
         if self.end.is_some() {
             return;
         }
         let leaves_daemon = exit == Exit::Code(0) && self.setup.kind == RoleKind::System;
         let is_first = id == self.threads.first_number;
-        let is_last = self.processes.living().filter(|process| !process.is_job).count() == 1;
-        if self.process().is_job {
-            self.jobs.note_exit(id, exit);
-        } else if is_first && !leaves_daemon && !self.is_terminating() || is_last {
-            return self.end_node(exit);
+        let is_last = self.processes.living().filter(|process| !process.is_auxiliary).count() == 1;
+        if !is_auxiliary && (is_first && !leaves_daemon && !self.is_terminating() || is_last) {
+            let has_unfinished_child = self.has_unfinished_child();
+            return self.observe(Observation::ProgramExited { exit, has_unfinished_child });
         } else if is_first && let Some(termination) = &mut self.termination {
             termination.note_exit_of_first(self.outside.now);
         }
@@ -105,22 +101,6 @@ impl Os {
         self.threads.wake(|on, _| on == Wait::Child || on == Wait::Vfork(id));
         for (receiver, signal) in signals {
             self.within(receiver, |os| os.send_signal(signal, ThreadId::default()));
-        }
-    }
-
-    fn end_node(&mut self, exit: Exit) {
-        match exit {
-            Exit::Code(0) => {
-                if self.setup.kind == RoleKind::Workload && self.has_unfinished_child() {
-                    NodeLog::update(self.setup.me, NodeLog::note_unfinished_child);
-                }
-                self.report_clean_exit();
-                // Nothing should wait for a server that has ended for good.
-                self.report_health();
-                self.end = Some(End::Succeeded);
-            }
-            _ if self.is_for_missing_program(exit, false) => self.fail_for_missing_program(false),
-            _ => self.end_with_status(exit),
         }
     }
 

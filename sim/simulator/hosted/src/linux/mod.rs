@@ -2,27 +2,25 @@
 //!
 //! It has no `unsafe` code, and reaches the program's memory only through the arguments that [`crate::abi`] has decoded.
 //! It imports no back end: each one declares its [`capabilities`].
+//! It judges nothing: an [`Observer`] hears what happens.
 
 pub mod busy_wait;
 pub mod call;
 pub mod capabilities;
 mod commands;
+mod control;
 mod credentials;
 mod descriptors;
 mod diagnostics;
-mod error_stream;
-mod failure;
+mod endings;
 mod files;
 mod gaps;
-mod health;
 mod ids;
 mod job_control;
-mod jobs;
 mod lifecycle;
-mod missing_programs;
 pub mod net;
+mod observer;
 mod pace;
-mod panics;
 pub mod pauses;
 mod pending;
 mod poll;
@@ -30,44 +28,43 @@ mod prctl;
 mod preemption;
 mod privileges;
 mod process;
-mod replies;
-mod reports;
 mod sigio;
 mod signalfd;
 pub mod signals;
-mod step_mix;
-mod steps;
+pub mod stacks;
 mod strace;
 mod system;
 pub mod tasks;
 mod termination;
-mod test_template;
 pub mod threads;
 mod time;
 mod waiting;
 mod wake_ups;
 
 use crate::abi::private;
-use crate::abi::syscall::Syscall;
+use crate::abi::syscall::{ObserverCall, Syscall};
 use crate::outside::{Input, Outside, Random};
 use crate::setup::Setup;
 use call::{Call, Reply, Stop};
 use contract::machine::DiskTiming;
 use contract::{Duration, Time};
 use descriptors::{Descriptors, Object};
-use ids::Handle;
-use scenario::Blame;
 use std::sync::Arc;
 use threads::{ThreadId, Threads};
 
-pub use failure::End;
+pub(crate) use control::Control;
+pub(crate) use descriptors::Dialect;
+pub use endings::End;
 pub use files::{encoding, mapped, mounted, overlay, robust};
+pub use ids::{Handle, SocketId};
+pub(crate) use observer::{Flow, IoError, Observation, Observer, Problem, Response, SocketEvent, Transfer};
+pub(crate) use process::{Exit, Process};
 
 /// This explanation gets a line of its own, because the first line of a failure is its signature in stored files.
 pub const SPIN_LIMIT: &str = "this is a limit of the simulator, and the program may be correct: \
     a long computation cannot be told from an endless one";
 
-/// A thread's next step after an attempt at a call.
+/// How a thread goes on after an attempt at a call.
 #[derive(Clone, Copy)]
 pub enum Next {
     Return(isize),
@@ -89,8 +86,6 @@ pub struct Os {
     // What runs.
     processes: process::Processes,
     pub threads: Threads,
-    jobs: jobs::Jobs,
-    steps: steps::Workload,
     termination: Option<termination::Termination>,
 
     // When it runs.
@@ -112,15 +107,16 @@ pub struct Os {
     /// The program's random bytes. A stream of its own, so that the choices of this Linux do not shift it.
     entropy: Random,
 
-    // What reports say about it.
+    // Who watches it.
+    attached: observer::Attached,
     pub diagnostics: diagnostics::Diagnostics,
-    pub failure: failure::Evidence,
-    error_streams: error_stream::ErrorStreams,
+    pub deadlock: stacks::Deadlock,
     pub tasks: tasks::Tasks,
 }
 
 impl Os {
-    pub fn new(setup: &Arc<Setup>, mut outside: Outside) -> Os {
+    /// `observer` gets a random stream of its own.
+    pub fn new(setup: &Arc<Setup>, mut outside: Outside, observer: impl FnOnce(Random) -> Box<dyn Observer>) -> Os {
         // These streams take nothing from the main one, so that one more draw here does not shift the schedule.
         let mut seeds = Random(!outside.random.0);
         let preemption = preemption::Preemption::new(Random(seeds.bits()), outside.conditions.preemptions, setup);
@@ -135,9 +131,8 @@ impl Os {
             end: None,
             processes: process::Processes::new(setup, first_id),
             threads,
-            jobs: jobs::Jobs::default(),
             pauses: pauses::Pauses::new(Random(seeds.bits()), pauses),
-            steps: steps::Workload::new(outside.conditions, Random(seeds.bits())),
+            attached: observer::Attached::new(observer(Random(seeds.bits()))),
             termination: None,
             clock: time::Clock::default(),
             pace: pace::Pace::draw(outside.random.clone()),
@@ -152,8 +147,7 @@ impl Os {
             files: files::Files::default(),
             changed: Vec::new(),
             diagnostics: diagnostics::Diagnostics::default(),
-            failure: failure::Evidence::default(),
-            error_streams: error_stream::ErrorStreams::default(),
+            deadlock: stacks::Deadlock::default(),
             tasks: tasks::Tasks::default(),
             outside,
         };
@@ -175,7 +169,7 @@ impl Os {
     pub fn begin(&mut self, now: Time, input: Input) {
         self.outside.begin(now, &input);
         self.net.begin_turn();
-        self.diagnostics.begin_turn(&self.setup.name);
+        self.diagnostics.is_traced = self.outside.is_traced(&self.setup.name);
         self.pace.begin_turn(now, matches!(input, Input::Packet { .. }), self.outside.is_simulated);
         match input {
             Input::Time => self.expire(),
@@ -200,8 +194,8 @@ impl Os {
     #[inline]
     pub fn due(&self) -> Option<Time> {
         let free = self.threads.is_any_ready().then_some(self.pace.busy_until());
-        let stop = self.termination_due();
-        [free, stop, self.threads.due(), self.net.due(), self.next_expiry(), self.next_alarm(), self.jobs.due()]
+        let (stop, observer) = (self.termination_due(), self.attached.get().and_then(Observer::due));
+        [free, stop, self.threads.due(), self.net.due(), self.next_expiry(), self.next_alarm(), observer]
             .into_iter()
             .flatten()
             .min()
@@ -275,13 +269,13 @@ impl Os {
             self.tasks.see(operation);
             return Next::Return(0);
         }
-        if self.failure.is_deadlocked() {
+        if self.deadlock.has_begun() {
             return self.show_stack();
         }
         match (syscall, call.number) {
             (_, private::SPIN) => self.note_overrun(),
             _ if self.busy.is_borderline => return self.fail_borderline(),
-            (Syscall::Step(operation), _) => return self.step_call(*operation),
+            (Syscall::Observer(operation), _) => return self.call_observer(*operation),
             (_, private::DISARM) => return Next::Return(0),
             (_, private::PREEMPT) => return self.preempt(),
             (_, private::PAUSE | private::CYCLE) => return self.spin(call.number == private::CYCLE),
@@ -317,8 +311,8 @@ impl Os {
                 }
             }
         };
-        if result < 0 {
-            self.note_error(-result as i32);
+        if result < 0 && self.setup.capabilities.has_loader {
+            self.observe_error(call, syscall, -result as i32);
         }
         if let Some(handle) = call.held.take() {
             self.release(handle);
@@ -330,6 +324,28 @@ impl Os {
         }
         self.check_limits();
         self.proceed(call, syscall, result, self.outside.now != before)
+    }
+
+    #[cold]
+    fn call_observer(&mut self, operation: ObserverCall<'_>) -> Next {
+        self.with_observer(|observer, linux| observer.answer(linux, operation)).unwrap_or(Next::Retry)
+    }
+
+    /// Reports the error of a call, if a disk or the network has failed it.
+    #[inline]
+    fn observe_error(&mut self, call: &Call, syscall: &Syscall<'_>, number: i32) {
+        use libc::{ECONNABORTED, ECONNREFUSED, ECONNRESET, EHOSTUNREACH, ENOTCONN, EPIPE, ETIMEDOUT};
+        let is_timeout = number == libc::EAGAIN && call.has_waited;
+        if matches!(number, libc::EIO | libc::EMFILE | libc::ENOSPC | libc::EROFS) {
+            self.observe(Observation::Error(IoError::Disk));
+        } else if (is_timeout
+            || matches!(number, ECONNABORTED | ECONNREFUSED | ECONNRESET | EHOSTUNREACH | ENOTCONN | EPIPE | ETIMEDOUT))
+            && let Syscall::Descriptor { descriptor, .. } | Syscall::Socket { descriptor, .. } = *syscall
+            && let Ok(handle) = self.handle_for(call, descriptor)
+            && let Object::Socket(id) = self.descriptors[handle].object
+        {
+            self.observe_socket_error(id);
+        }
     }
 
     /// Decides how the running thread goes on after a finished call.
@@ -354,10 +370,9 @@ impl Os {
             self.exceed_history();
         } else if self.pace.is_endless() {
             let millions = pace::ENDLESS_CALLS / 1_000_000;
-            self.fail_as(
-                Blame::Limit,
-                format!("a process has made {millions} million system calls with hardly a pause: end the loop"),
-            );
+            self.give_up(Problem::Limit(format!(
+                "a process has made {millions} million system calls with hardly a pause: end the loop"
+            )));
         }
     }
 
@@ -467,7 +482,7 @@ impl Os {
                 self.outside.mark(fact.to_fact());
                 Ok(0)
             }
-            Syscall::Step(_) | Syscall::Waker(_) => unreachable!("`attempt` answers it"),
+            Syscall::Observer(_) | Syscall::Waker(_) => unreachable!("`attempt` answers it"),
             Syscall::Answered(result) => Ok(result?),
             Syscall::Signal(operation) => self.signal_call(call, operation),
             Syscall::Process(operation) => self.process_call(operation),

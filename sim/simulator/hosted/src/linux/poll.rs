@@ -112,7 +112,7 @@ impl Os {
                 | Object::Random
                 | Object::Output
                 | Object::Facts(..)
-                | Object::Steps(_)
+                | Object::Feed(_)
         ) {
             return errno(libc::EPERM);
         }

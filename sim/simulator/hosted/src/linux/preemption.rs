@@ -15,8 +15,8 @@ use contract::report::ProcessEvent;
 const PRIORITIES: u32 = 0;
 /// The nth chance is taken with a probability of about this over n, so short and long programs both get a few.
 const DENSITY: usize = 4;
-/// A step counts its chances from here, and no count goes beyond the second number.
-const CHANCES_OF_STEP: usize = 64;
+/// The chances count from here after a new seed, and no count goes beyond the second number.
+const CHANCES_AFTER_SEED: usize = 64;
 const CHANCES_MAX: usize = 1024;
 /// Single-stepping makes a preemption dearer by about this factor, so each chance then has this weight.
 const STEPPING_COST: usize = 4;
@@ -95,8 +95,8 @@ impl Preemption {
         self.allowed & 1 << PRIORITIES != 0
     }
 
-    pub(super) fn begin_step(&mut self, random: Random) {
-        (self.random, self.chances, self.countdown, self.burst.atomics) = (random, CHANCES_OF_STEP, 0, 0);
+    pub(super) fn reseed(&mut self, random: Random) {
+        (self.random, self.chances, self.countdown, self.burst.atomics) = (random, CHANCES_AFTER_SEED, 0, 0);
     }
 
     /// Called where a thread goes on that is not the only one.
@@ -192,7 +192,7 @@ impl Os {
         self.preemption.spins += 1;
         let is_alone = self.is_alone();
         if self.preemption.spins > SPINS_MAX || is_cycle && is_alone {
-            self.fail_here("a thread loops without a system call, and nothing ends that loop".to_owned());
+            self.give_up(super::Problem::EndlessLoop);
             return Next::Retry;
         } else if is_alone {
             return Next::Return(0);

@@ -10,7 +10,6 @@ use crate::abi::signal::SignalInfo;
 use crate::abi::{STACK, THREADS_MAX};
 use crate::outside::Random;
 use crate::setup::{Command, Setup};
-use contract::Time;
 use libc::{RLIM_INFINITY, rlimit};
 use std::sync::Arc;
 
@@ -47,14 +46,8 @@ pub(crate) struct Process {
     /// The last stop or continuation, until the parent has waited for it.
     pub unreported: Option<SignalInfo>,
     pub switches: Switches,
-    /// Whether the process belongs to a `step` or a `finally`, and not to the node's own program.
-    pub is_job: bool,
-    /// The shell that ends with this process, because a part of its command has failed here.
-    pub failed_shell: Option<u32>,
-    /// When a disk or a connection has failed it, unless it has received something since.
-    pub troubled_at: Option<Time>,
-    /// Whether it has sent something over TCP since it last received.
-    pub awaits_reply: bool,
+    /// Whether it descends from a process that the observer has started beside the node's own program.
+    pub is_auxiliary: bool,
 }
 
 /// The attributes that `prctl` turns on and off.
@@ -117,10 +110,7 @@ impl Process {
             limits,
             descriptors: Table::default(),
             working: Location { path: setup.working_directory().to_owned(), is_removed: false },
-            is_job: false,
-            failed_shell: None,
-            troubled_at: None,
-            awaits_reply: false,
+            is_auxiliary: false,
             umask: 0o022,
             signals: Signals::default(),
             orphan_signal: 0,
@@ -174,11 +164,11 @@ impl Processes {
         Processes { all: vec![Process::new(setup, id)], current: 0, started: 1 }
     }
 
-    /// Adds the first process of a job, and makes it current.
-    pub fn add_job(&mut self, setup: &Setup, id: u32) {
+    /// Adds an auxiliary child of init, and makes it current.
+    pub fn add_auxiliary(&mut self, setup: &Setup, id: u32) {
         self.all.retain(|process| process.state != State::Reaped);
         self.current = self.all.len();
-        self.all.push(Process { is_job: true, ..Process::new(setup, id) });
+        self.all.push(Process { is_auxiliary: true, ..Process::new(setup, id) });
     }
 
     /// Adds a child of the current process, which inherits what fork(2) says.

@@ -9,7 +9,6 @@ use super::threads::ThreadId;
 use crate::abi::memory::In;
 use crate::abi::signal::{Action, Receiver, SignalCall, SignalInfo, SignalStack};
 use crate::abi::syscall::{DescriptorCall, SocketCall, Syscall};
-use crate::shell::PART_FAILED;
 use contract::plan::RoleKind;
 use contract::{Duration, Time};
 use libc::{SIG_DFL, SIG_IGN, timeval};
@@ -71,11 +70,8 @@ impl Os {
                 into.write(self.process().signals.pending.set() | self.own_signals().pending.set())?;
             }
             SignalCall::Send { signal: ..0 | 65.., .. } => return errno(libc::EINVAL),
-            SignalCall::Send { to: Receiver::Processes(shell @ 1..), signal: PART_FAILED, .. }
-                if self.process().command.is_guarded() =>
-            {
-                self.process_mut().failed_shell = Some(shell as u32);
-            }
+            SignalCall::Send { to: Receiver::Processes(to @ 1..), signal, .. }
+                if self.with_observer(|it, linux| it.takes_signal(linux, to as u32, signal)) == Some(true) => {}
             SignalCall::Send { to, signal, info } => self.kill(to, signal, info.map(In::read).transpose()?)?,
             SignalCall::Pause => return Err(Stop::Wait { on: Wait::Time, until: None }),
             SignalCall::Alarm { seconds } => {

@@ -5,6 +5,7 @@ use crate::abi::memory::{In, Source, Text};
 use crate::abi::syscall::{DataCall, DescriptorCall, FileRef, NameCall, SocketCall, Syscall, WatchCall};
 use crate::abi::{Registers, names, table};
 use crate::addresses;
+use scenario::Mask;
 use std::fmt::Arguments;
 
 /// A line shows this many bytes of the data that a call writes.
@@ -83,18 +84,20 @@ impl Os {
     /// Adds a call to the trace, if this node is traced. A call has no result while it waits, or if it never returns.
     #[inline]
     pub fn trace_call(&mut self, registers: &Registers, syscall: &Syscall<'_>, next: Next) {
-        if self.diagnostics.is_traced()
+        if self.diagnostics.is_traced
             && let Some(name) = table::name(registers[0] as i64)
         {
-            self.trace_remark(format_args!("{name}({}) {}", arguments(name, registers, syscall), result(name, next)));
+            let arguments = arguments(name, registers, syscall, &self.setup.mask);
+            self.trace_remark(format_args!("{name}({arguments}) {}", result(name, next)));
         }
     }
 
     /// Adds a line about the running thread to the trace, if this node is traced.
     #[cold]
     pub fn trace_remark(&mut self, text: Arguments<'_>) {
-        if self.diagnostics.is_traced() && !self.outside.is_replay() {
+        if self.diagnostics.is_traced && !self.outside.is_replay() {
             let (time, thread) = (self.outside.true_time(), self.threads[self.threads.current].number);
+            let text = self.setup.mask.applied_to(text.to_string());
             scenario::trace(format_args!("{time} {}[{thread}] {text}", self.process().program()));
         }
     }
@@ -111,9 +114,9 @@ fn result(name: &str, next: Next) -> String {
 }
 
 #[cold]
-fn arguments(name: &str, registers: &Registers, syscall: &Syscall<'_>) -> String {
+fn arguments(name: &str, registers: &Registers, syscall: &Syscall<'_>, mask: &Mask) -> String {
     let row = FORMATS.iter().find(|(_, names)| names.split(' ').any(|known| known == name));
-    let mut contents = contents(syscall).into_iter();
+    let mut contents = contents(syscall, mask).into_iter();
     let show = |(format, &value): (char, &usize)| match format {
         'd' if value as i32 == libc::AT_FDCWD => "AT_FDCWD".to_owned(),
         'd' => (value as i32).to_string(),
@@ -127,7 +130,8 @@ fn arguments(name: &str, registers: &Registers, syscall: &Syscall<'_>) -> String
 }
 
 /// What the arguments of the format `s` point to, in their order. An entry is `None` if its pointer is bad.
-fn contents(syscall: &Syscall<'_>) -> Vec<Option<String>> {
+fn contents(syscall: &Syscall<'_>, mask: &Mask) -> Vec<Option<String>> {
+    let data = |from| data(from, mask);
     match *syscall {
         Syscall::Name(NameCall::Rename { old, new, .. } | NameCall::Link { old, new, .. }) => {
             vec![text(old.text), text(new.text)]
@@ -164,8 +168,10 @@ fn text(text: Text<'_>) -> Option<String> {
     Some(quoted(&text.to_vec().ok()?))
 }
 
-fn data(from: Source<'_>) -> Option<String> {
-    Some(quoted(&from.gather(0, DATA_BYTES).ok()?) + if from.len() > DATA_BYTES { "..." } else { "" })
+fn data(from: Source<'_>, mask: &Mask) -> Option<String> {
+    let bytes = from.gather(0, DATA_BYTES + mask.longest()).ok()?;
+    let shown = mask.head(&bytes, DATA_BYTES);
+    Some(quoted(shown) + if from.len() > shown.len() { "..." } else { "" })
 }
 
 fn socket_address(address: In<'_, u8>) -> Option<String> {

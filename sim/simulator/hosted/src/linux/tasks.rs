@@ -1,6 +1,6 @@
 //! Follows the wakers of async tasks in a process that is inspected, to say where each task waits.
 
-use super::failure::{call_chain, lines};
+use super::stacks::{call_chain, lines};
 use crate::abi::syscall::WakerCall;
 use contract::report::{Wait, Waiter};
 use kernel::Origin;

@@ -43,7 +43,9 @@ impl Os {
 
     /// Whether a process of the node's own program would outlive `SIGTERM`.
     pub(super) fn intercepts_sigterm(&self) -> bool {
-        self.processes.living().any(|process| !process.is_job && self.intercepts(process, self.setup.stop_signal()))
+        self.processes
+            .living()
+            .any(|process| !process.is_auxiliary && self.intercepts(process, self.setup.stop_signal()))
     }
 
     /// Notes that the current process has been sent a signal.
@@ -102,7 +104,7 @@ impl Os {
     fn next_to_terminate(&self, is_abandoned: fn(&Os, &Process) -> bool) -> Option<u32> {
         let Termination { signalled, daemons, .. } = self.termination.as_ref().filter(|_| self.end.is_none())?;
         let missed = self.processes.living().filter(|it| !signalled.contains(&it.id) && !daemons.contains(&it.id));
-        missed.filter(|it| !it.is_job && is_abandoned(self, it) && !self.is_filter(it)).last().map(|it| it.id)
+        missed.filter(|it| !it.is_auxiliary && is_abandoned(self, it) && !self.is_filter(it)).last().map(|it| it.id)
     }
 
     /// Whether the parent is a shell that has survived the signal, and has done nothing about its children.

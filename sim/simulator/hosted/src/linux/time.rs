@@ -48,8 +48,8 @@ impl Clock {
 
     /// The time stamp counter runs at 2 GHz, and no two readings are equal.
     pub fn counter(&mut self, monotonic: Duration) -> usize {
-        let step = 20 + Random(self.last_counter).below(64) as u64;
-        self.last_counter = nanos(monotonic).saturating_mul(2).max(self.last_counter.saturating_add(step));
+        let advance = 20 + Random(self.last_counter).below(64) as u64;
+        self.last_counter = nanos(monotonic).saturating_mul(2).max(self.last_counter.saturating_add(advance));
         self.last_counter as usize
     }
 }

@@ -2,7 +2,7 @@
 
 use super::call::{Call, Wait};
 use super::descriptors::Object;
-use super::{Next, Os};
+use super::{Next, Observation, Os};
 use crate::abi::syscall::{DataCall, DescriptorCall, NameCall, Syscall};
 use crate::outside::Random;
 use contract::machine::Notice;
@@ -65,7 +65,7 @@ impl Os {
         {
             return Some(next);
         } else if self.outside.conditions.has_quirks && on != Wait::Stall {
-            // The wait for a step is never late, so that a list of the steps of a run repeats their times.
+            // A stall is never late, so that the observer can repeat the times of a run with it.
             until = until.map(|until| until + self.quirks.lateness());
             if let Wait::Futex { .. } = on {
                 call.spurious_at = self.quirks.spurious_wake().map(|after| self.outside.now + after);
@@ -143,8 +143,7 @@ impl Os {
             Notice::ClockSet => self.outside.conditions.has_quirks && self.clock.has_wall_deadlines(),
             Notice::DiskRecovered => true,
             Notice::Healed => self.descriptors.awaits_healing(),
-            Notice::FinalCheck => self.jobs.is_idle(),
-            _ => false,
+            _ => self.attached.get().is_some_and(|observer| observer.wants(notice)),
         }
     }
 
@@ -159,12 +158,12 @@ impl Os {
             }
             Notice::DiskRecovered => self.threads.wake(|on, _| on == Wait::Stall),
             Notice::Healed => self.changed.extend(self.descriptors.heal()),
-            Notice::FinalCheck => self.schedule_final_check(),
             Notice::ClockSet => {
                 self.follow_wall_clock();
                 self.threads.wake(|on, until| matches!(on, Wait::Futex { .. } | Wait::Time) && until.is_some());
             }
-            _ => {}
+            Notice::Continued => {}
+            _ => self.observe(Observation::Notice(notice)),
         }
         self.expire();
     }

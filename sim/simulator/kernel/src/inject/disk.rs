@@ -7,6 +7,7 @@ use crate::disk::{Doer, FileSystem, Ino};
 use crate::disk_fault::{Choice, DiskEffect, DiskFault, DiskFaults};
 use crate::draw::{Identity, Step, hits, within};
 use crate::fault::{Fault, FaultKind};
+use crate::impacts::Impact;
 use crate::syscall::ProcessHost;
 use crate::world::World;
 use contract::time::nanos;
@@ -178,6 +179,7 @@ impl ProcessHost<'_> {
         for hung in disk_faults.affecting(DiskEffect::Hung, draw, about, self.local) {
             if hung.until > self.local.saturating_add(time) {
                 faults.fired(hung.slot);
+                faults.impacts.record(hung.slot, self.node, Impact::HungCall, hung.until - 1);
                 time = hung.until - self.local;
                 processes[self.process].hung_until = hung.until;
             }
@@ -195,7 +197,7 @@ impl ProcessHost<'_> {
             if self.local > fault.until || !hits(fault.bits(draw, about, Choice::IsAffected), ppm) {
                 continue;
             }
-            faults.fired(fault.slot);
+            faults.fired_on_disk(self.local, fault.slot, self.node);
             let changes = !matches!(operation, Operation::Read | Operation::OpenToRead | Operation::OpenToWrite);
             let done = error == DiskError::Io && changes && hits(fault.bits(draw, about, Choice::IsDone), DONE_PPM);
             return Some(Refusal { error, done });
@@ -224,7 +226,7 @@ impl ProcessHost<'_> {
         let disk_faults = nodes[self.node].disk_faults.0.iter_mut();
         for full in disk_faults.filter(|it| it.has(DiskEffect::Full, self.local)) {
             if wanted > full.room {
-                faults.fired(full.slot);
+                faults.fired_on_disk(self.local, full.slot, self.node);
             }
             room = room.min(full.room);
             full.room -= wanted.min(full.room);
@@ -244,7 +246,7 @@ impl ProcessHost<'_> {
         let mut lies = self.disk_faults().0.iter_mut().filter(|it| it.has(DiskEffect::FsyncLie, time));
         let Some(slot) = lies.find_map(|it| it.failed_syncs.insert(ino).then_some(it.slot)) else { return Ok(()) };
         let event = self.world.now;
-        self.world.faults.fired(slot);
+        self.world.faults.fired_on_disk(time, slot, self.node);
         self.disk().abandon(ino, event)?;
         Err(DiskError::Io)
     }
@@ -318,7 +320,9 @@ impl ProcessHost<'_> {
         let fails = blemishes.iter().any(|blemish| blemish.unreadable);
         for blemish in blemishes {
             // A read that fails returns no bytes, so flipped bits have no effect on it.
-            if blemish.unreadable || !fails {
+            if blemish.unreadable {
+                self.world.faults.fired_on_disk(self.local, blemish.slot, self.node);
+            } else if !fails {
                 self.world.faults.fired(blemish.slot);
             }
         }

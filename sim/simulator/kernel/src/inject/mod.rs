@@ -279,7 +279,7 @@ impl World {
         if !self.faults.is_active() {
             return; // After healing, the nodes outside the core stay as they are.
         }
-        let victims = self.faults.deactivate(slot);
+        let victims = self.faults.deactivate(self.now, slot);
         let Some(&target) = victims.first() else { return };
         self.trace.push(self.now, Record::of_slot(What::Relief, target, slot, self.faults.occurrence(slot)));
         self.net.heal_slot(slot);

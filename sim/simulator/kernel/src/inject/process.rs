@@ -3,6 +3,7 @@
 use super::Occurrence;
 use crate::draw::{Identity, Step, StreamFor};
 use crate::event::{Event, Message};
+use crate::impacts::Impact;
 use crate::note::Note;
 use crate::process::{GRACE, KILLED, PlannedStop, Users};
 use crate::queue::Revision;
@@ -142,6 +143,7 @@ impl World {
     }
 
     fn note_crash(&mut self, slot: usize, victim: ProcessId) {
+        self.faults.impacts.record(slot, self.topology.node_of(victim), Impact::Exit, self.now);
         self.steps.crashed(victim, Identity::crash(victim.0, self.fault_key(slot), self.faults.occurrence(slot)));
     }
 

@@ -29,7 +29,7 @@ use crate::failure::panics;
 use crate::failure::panics::Interruption;
 use crate::file::{Fork, Scenario};
 use crate::judge::Judge;
-use crate::programs::running;
+use crate::programs::monitor::Records;
 use crate::registry::Registry;
 use crate::{draw, operator};
 use contract::time::Duration;
@@ -46,8 +46,8 @@ use std::sync::Arc;
 use storm::Storm;
 use watch::Watch;
 
+pub use crate::programs::monitor::Alarm;
 pub use firings::Firing;
-pub use running::Alarm;
 
 /// Virtual time between two passes of the oracles over the new facts.
 const SLICE: Duration = Duration::from_millis(100);
@@ -318,8 +318,8 @@ impl Engine {
 
     /// Lets the world run handlers. If one of them is unwound, returns how that ends the run.
     fn run_handlers<T>(&mut self, body: impl FnOnce(&mut World) -> T) -> Result<T, End> {
-        let run = || running::handlers(self.alarm.clone(), &mut self.judge.error_exits, || body(&mut self.world));
-        let ran = self.judge.logs.collect(|| self.judge.calls.collect(run));
+        let Judge { logs, calls, error_exits, .. } = &mut self.judge;
+        let ran = Records { logs, calls, error_exits }.collect(&mut self.world, self.alarm.clone(), body);
         ran.map_err(|unwound| {
             self.judge.interruption = Some(unwound.reason);
             if unwound.reason == Interruption::Late { End::Late } else { End::Panicked(unwound.caught) }

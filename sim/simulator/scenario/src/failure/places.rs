@@ -35,7 +35,7 @@ const C_RUNTIME: [&str; 4] = ["/csu/", "/nptl/", "/sysdeps/", "/glibc-"];
 /// The name shown for an anonymous function.
 const CLOSURE: &str = "a closure";
 /// Return addresses kept per effect.
-const FRAMES_MAX: usize = 48;
+const FRAMES_MAX: usize = 56;
 
 /// Crates from a registry and paths of test equipment whose code counts as a component's, separated by commas.
 #[allow(clippy::disallowed_methods, reason = "it changes which lines are named, and no event of a run")]

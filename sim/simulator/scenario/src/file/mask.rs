@@ -3,7 +3,7 @@
 use serde_json::Value;
 use std::borrow::Cow;
 
-const HIDDEN: &str = "***";
+pub(crate) const HIDDEN: &str = "***";
 /// Reports put this where they have cut a text.
 const CUT: &str = "...";
 /// A shorter value, such as a port or `true`, would match in too many other places.

@@ -1,12 +1,13 @@
 //! Runs one stage of a set-up in a world of its own: commands, beside the servers that they need.
 
 use crate::failure::blame::Blame;
-use crate::failure::panics;
 use crate::failure::panics::{Caught, Interruption, Unwound};
 use crate::judge::DONE;
 use crate::programs::host_files;
 use crate::programs::host_files::HostFiles;
+use crate::programs::monitor::Records;
 use crate::programs::node_logs::{NodeLogs, node_of};
+use crate::programs::system_calls::CallLog;
 use contract::{Duration, NodeId, Observed, ProcessId, Time};
 use kernel::World;
 use oracles::is_meant_as_assertion;
@@ -23,6 +24,7 @@ const SERVER_FAILURES_MAX: u32 = 24;
 pub(super) struct Stage<'a> {
     pub world: World,
     pub logs: NodeLogs,
+    pub calls: &'a mut CallLog,
     host_files: &'a mut HostFiles,
     /// The commands that are still running.
     commands: BTreeSet<ProcessId>,
@@ -32,7 +34,13 @@ pub(super) struct Stage<'a> {
 }
 
 impl<'a> Stage<'a> {
-    pub fn new(mut world: World, commands: &[NodeId], servers: &[NodeId], host_files: &'a mut HostFiles) -> Stage<'a> {
+    pub fn new(
+        mut world: World,
+        commands: &[NodeId],
+        servers: &[NodeId],
+        host_files: &'a mut HostFiles,
+        calls: &'a mut CallLog,
+    ) -> Stage<'a> {
         for node in (0..world.plan().nodes.len() as u32).map(NodeId) {
             if !commands.contains(&node) && !servers.contains(&node) {
                 world.hold_node(node);
@@ -40,7 +48,16 @@ impl<'a> Stage<'a> {
         }
         world.back_off_restarts(servers, TIME_MAX);
         let [commands, servers] = [commands, servers].map(|nodes| processes_on(&world, nodes));
-        Stage { world, logs: NodeLogs::default(), host_files, commands, servers, facts: Vec::new(), shortage: None }
+        Stage {
+            world,
+            logs: NodeLogs::default(),
+            calls,
+            host_files,
+            commands,
+            servers,
+            facts: Vec::new(),
+            shortage: None,
+        }
     }
 
     /// Runs until the commands have ended, and the servers that are awaited are healthy.
@@ -107,7 +124,8 @@ impl<'a> Stage<'a> {
             return Err(format!("after {} virtual seconds, {} has not {goal}", TIME_MAX.as_secs(), self.name(awaited)));
         }
         let until = self.world.now() + SLICE;
-        let ran = self.logs.collect(|| panics::caught_with_reason(|| self.world.run_until(until)));
+        let records = Records { logs: &mut self.logs, calls: self.calls, error_exits: &mut Vec::new() };
+        let ran = records.collect(&mut self.world, None, |world| world.run_until(until));
         if let Err(Unwound { reason: Interruption::Failed(Blame::Machine), caught }) = &ran {
             self.shortage = Some(caught.clone());
         }

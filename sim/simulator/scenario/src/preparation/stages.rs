@@ -40,9 +40,8 @@ pub(super) fn run_all(cluster: &Scenario, knobs: &[Knobs]) -> Result<Prepared, P
             world.order_starts(&awaited, needs);
         }
         let commands = [due, own_nodes].concat();
-        let mut stage = Stage::new(world, &commands, &servers, &mut prepared.host_files);
-        let ran = prepared.calls.collect(|| {
-            stage.run()?;
+        let mut stage = Stage::new(world, &commands, &servers, &mut prepared.host_files, &mut prepared.calls);
+        let ran = stage.run().and_then(|()| {
             waves.iter().try_for_each(|wave| if is_ordered { stage.stop_or_kill(wave) } else { stage.stop(wave) })
         });
         prepared.facts.append(&mut stage.facts);
@@ -52,7 +51,7 @@ pub(super) fn run_all(cluster: &Scenario, knobs: &[Knobs]) -> Result<Prepared, P
             let what = own.map(|index| format!("set-up of `{}`", cluster.groups[index].role.name));
             let what = what.as_deref().unwrap_or("first start of the servers");
             let headline = format!("the {what} in {} has failed: {why}", cluster.path);
-            let gaps = prepared.calls.unsimulated.iter().map(|answer| format!("not simulated: {answer}")).collect();
+            let gaps = stage.calls.unsimulated.iter().map(|answer| format!("not simulated: {answer}")).collect();
             let lines = [vec![headline], stage.logs.last_lines(stage.world.plan()), gaps].concat();
             return Err(PlanError(cluster.mask().applied_to(lines.join("\n"))));
         }

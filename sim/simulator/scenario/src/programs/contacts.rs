@@ -23,35 +23,33 @@ pub struct Contacts {
     borrowed: BTreeSet<u16>,
 }
 
+/// Something that a node has done on the network.
+#[derive(Clone, Copy)]
+pub enum Contact {
+    /// It listens for TCP connections.
+    Listens(SocketAddr),
+    /// It tries to connect to another node. Only an executable states the port.
+    Calls(ProcessId, Option<u16>),
+    /// Another node has sent it data.
+    Receives,
+    /// It does not keep its loopback to itself.
+    SharesLoopback,
+    /// This port of `localhost` has led to another node.
+    Borrows(u16),
+}
+
 impl Contacts {
-    /// Records that the node listens for TCP connections.
-    pub fn note_listening(&mut self, address: SocketAddr) {
-        self.listened.extend((self.listened.len() < ADDRESSES_MAX).then_some(address));
-    }
-
-    /// Records that the node tries to connect to a port.
-    pub fn note_call(&mut self, peer: ProcessId, port: u16) {
-        self.called.extend((self.called.len() < ADDRESSES_MAX).then_some((peer, port)));
-    }
-
-    /// Records that the node tries to connect to another.
-    pub fn note_peer(&mut self, peer: ProcessId) {
-        self.peers.insert(peer);
-    }
-
-    /// Records that another node has sent it data.
-    pub fn note_data(&mut self) {
-        self.has_received = true;
-    }
-
-    /// Records that the node does not keep its loopback to itself.
-    pub fn note_shared_loopback(&mut self) {
-        self.shares_loopback = true;
-    }
-
-    /// Records that this port of `localhost` has led to another node.
-    pub fn note_borrowed_port(&mut self, port: u16) {
-        self.borrowed.insert(port);
+    pub(super) fn note(&mut self, contact: Contact) {
+        match contact {
+            Contact::Listens(address) => self.listened.extend((self.listened.len() < ADDRESSES_MAX).then_some(address)),
+            Contact::Calls(peer, port) => {
+                self.peers.insert(peer);
+                self.called.extend(port.filter(|_| self.called.len() < ADDRESSES_MAX).map(|port| (peer, port)));
+            }
+            Contact::Receives => self.has_received = true,
+            Contact::SharesLoopback => self.shares_loopback = true,
+            Contact::Borrows(port) => _ = self.borrowed.insert(port),
+        }
     }
 
     /// Whether other nodes could have connected to it.

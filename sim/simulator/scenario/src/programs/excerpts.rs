@@ -52,6 +52,9 @@ impl Tail {
 }
 
 impl Mask {
+    /// What stands in the place of a secret.
+    pub const HIDDEN: &str = crate::file::mask::HIDDEN;
+
     /// What hides the secrets of a plan's programs.
     pub fn of_programs(directory: &Directory) -> Mask {
         let program = directory.entries().iter().find_map(|entry| directory.program(entry.role));
@@ -74,7 +77,7 @@ impl Mask {
     }
 
     /// The place of a secret that a cut at `at` would split, or else the empty range there.
-    fn secret_around(&self, bytes: &[u8], at: usize) -> Range<usize> {
+    pub fn secret_around(&self, bytes: &[u8], at: usize) -> Range<usize> {
         let split = self.forms.iter().find_map(|form| {
             let mut starts = (at + 1).saturating_sub(form.len())..at.min(bytes.len());
             starts.find(|start| bytes[*start..].starts_with(form.as_bytes())).map(|start| start..start + form.len())

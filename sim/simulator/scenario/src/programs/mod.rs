@@ -3,14 +3,15 @@
 pub(crate) mod child_time;
 pub(crate) mod contacts;
 mod editable;
+pub(crate) mod error_exits;
 pub(crate) mod excerpts;
 pub mod host_files;
 pub(crate) mod host_inputs;
 pub(crate) mod installation;
+pub(crate) mod monitor;
 pub(crate) mod node_logs;
 pub(crate) mod prepared;
 pub(crate) mod root;
-pub(crate) mod running;
 pub(crate) mod surroundings;
 pub(crate) mod system_calls;
 pub mod template;

@@ -1,12 +1,11 @@
 //! Keeps the last output and the last failure of each hosted program, across its restarts.
-//!
-//! Programs report them to the run on their thread, past the world. So they change no event and no fingerprint.
 
 use super::contacts::Contacts;
+use super::excerpts::Head;
 use crate::application::handovers::Handovers;
+use crate::file::mask::Mask;
 use contract::plan::{NodePlan, Plan};
 use contract::{ProcessId, Time};
-use std::cell::RefCell;
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::sync::LazyLock;
 
@@ -30,7 +29,7 @@ pub(crate) struct NodeLogs(BTreeMap<ProcessId, NodeLog>);
 
 /// The log of one program.
 #[derive(Clone, Default)]
-pub struct NodeLog {
+pub(crate) struct NodeLog {
     lines: VecDeque<Line>,
     unfinished: Line,
     /// All output, if that is kept.
@@ -41,11 +40,11 @@ pub struct NodeLog {
     /// The ids of steps that it has sent to other nodes.
     pub handovers: Handovers,
     /// The system calls of an executable, in earlier incarnations and in the current one.
-    system_calls: (u64, u64),
-    has_unproved_loop: bool,
-    has_unfinished_child: bool,
+    pub(super) system_calls: (u64, u64),
+    pub(super) has_unproved_loop: bool,
+    pub(super) has_unfinished_child: bool,
     /// The program or library whose absence has ended the run.
-    missing_file: Option<String>,
+    pub(super) missing_file: Option<String>,
     /// The latest error reply to one of its steps.
     refusal: Option<String>,
     has_acknowledged_step: bool,
@@ -60,23 +59,19 @@ pub(crate) type Transcript = Vec<Vec<(Time, Vec<u8>)>>;
 #[derive(Clone, Default)]
 struct Line {
     at: Time,
-    bytes: Vec<u8>,
+    start: Head,
     repeats: u64,
 }
 
 /// An exit with an error.
 #[derive(Clone)]
-pub(crate) struct Failure {
+pub struct Failure {
     /// How the program ended, as in `exit code 1`.
     pub status: String,
     /// The lines of its output that say why.
     pub reasons: Vec<String>,
     /// The cause, without the words that may differ from seed to seed.
-    cause: Option<String>,
-}
-
-thread_local! {
-    static CURRENT: RefCell<Option<NodeLogs>> = const { RefCell::new(None) };
+    pub cause: Option<String>,
 }
 
 pub(crate) fn node_of(plan: &Plan, process: ProcessId) -> &NodePlan {
@@ -84,14 +79,6 @@ pub(crate) fn node_of(plan: &Plan, process: ProcessId) -> &NodePlan {
 }
 
 impl NodeLogs {
-    /// Adds what programs report while `body` runs, which must not unwind.
-    pub fn collect<T>(&mut self, body: impl FnOnce() -> T) -> T {
-        let outer = CURRENT.replace(Some(std::mem::take(self)));
-        let result = body();
-        *self = CURRENT.replace(outer).unwrap_or_default();
-        result
-    }
-
     pub fn of(&mut self, process: ProcessId) -> &mut NodeLog {
         self.0.entry(process).or_default()
     }
@@ -106,8 +93,8 @@ impl NodeLogs {
         let mut logs = self.0.iter().filter(|(_, log)| log.lines().next().is_some());
         for (process, log) in logs.by_ref().take(NODES_MAX) {
             let name = &node_of(plan, *process).name;
-            for Line { at, bytes, repeats } in log.lines() {
-                let text = String::from_utf8_lossy(bytes).replace(char::is_control, " ");
+            for Line { at, start, repeats } in log.lines() {
+                let text = String::from_utf8_lossy(start.bytes()).replace(char::is_control, " ");
                 let count = if *repeats == 0 { String::new() } else { format!(" ({} times)", repeats + 1) };
                 shown.push(format!("  {at} {name} | {}{count}", text.trim_end()));
             }
@@ -161,30 +148,21 @@ impl NodeLogs {
     /// Takes over the unproved loops of a set-up or of a liveness check, on which this run's result depends.
     pub fn inherit(&mut self, other: &NodeLogs) {
         for process in other.unproved_loops() {
-            self.0.entry(process).or_default().note_unproved_loop();
+            self.0.entry(process).or_default().has_unproved_loop = true;
         }
     }
 }
 
 impl NodeLog {
-    /// Changes the log of a program in the run on this thread, if there is such a run.
-    pub fn update(process: ProcessId, change: impl FnOnce(&mut NodeLog)) {
-        CURRENT.with_borrow_mut(|logs| {
-            if let Some(logs) = logs {
-                change(logs.0.entry(process).or_default());
-            }
-        });
-    }
-
     /// Adds output, at the true time of the run.
-    pub fn print(&mut self, at: Time, bytes: &[u8]) {
+    pub fn print(&mut self, at: Time, bytes: &[u8], mask: &Mask) {
         if let Some(writes) = self.transcript.as_mut().and_then(|all| all.last_mut()) {
             writes.push((at, bytes.to_vec()));
         }
         for part in bytes.split_inclusive(|byte| *byte == b'\n') {
             let line = &mut self.unfinished;
             line.at = at;
-            line.bytes.extend_from_slice(&part[..part.len().min(LINE_BYTES - line.bytes.len())]);
+            line.start.push(part, LINE_BYTES, mask);
             if part.ends_with(b"\n") {
                 self.end_line();
             }
@@ -202,48 +180,22 @@ impl NodeLog {
         }
     }
 
-    /// Records how many system calls the current incarnation has made so far.
-    pub fn count_system_calls(&mut self, count: u64) {
-        self.system_calls.1 = count;
-    }
-
     /// Ends the current line. A repeated line is kept once, so that it does not push its cause out.
     fn end_line(&mut self) {
         let mut line = std::mem::take(&mut self.unfinished);
-        if line.bytes.trim_ascii().is_empty() {
+        if line.start.bytes().trim_ascii().is_empty() {
             return;
         }
-        let earlier = self.lines.iter().position(|it| it.bytes == line.bytes).and_then(|at| self.lines.remove(at));
+        let earlier = self
+            .lines
+            .iter()
+            .position(|it| it.start.bytes() == line.start.bytes())
+            .and_then(|at| self.lines.remove(at));
         line.repeats = earlier.map_or(0, |it| it.repeats + 1);
         if self.lines.len() == LINES_MAX {
             self.lines.pop_front();
         }
         self.lines.push_back(line);
-    }
-
-    /// Records an exit with an error, and the lines that say why.
-    pub fn fail(&mut self, status: &str, reasons: Vec<String>, cause: Option<String>) {
-        self.failure = Some(Failure { status: status.to_owned(), reasons, cause });
-    }
-
-    /// Records that a loop was taken for a busy wait without proof.
-    pub fn note_unproved_loop(&mut self) {
-        self.has_unproved_loop = true;
-    }
-
-    /// Records that a client has exited, and so ended a child process that was still at work.
-    pub fn note_unfinished_child(&mut self) {
-        self.has_unfinished_child = true;
-    }
-
-    /// Records that the run ends, because a shell or the dynamic linker has not found this file.
-    pub fn note_missing_file(&mut self, name: &str) {
-        self.missing_file = Some(name.to_owned());
-    }
-
-    /// Records that a shell has not found a program. Its script may cope with that.
-    pub fn note_failed_search(&mut self, role: &str, name: &str) {
-        self.warn(format!("a shell of {role} has not found `{name}`"));
     }
 
     /// Records the end of a step, and the error reply that it got.
@@ -267,7 +219,7 @@ impl NodeLog {
     }
 
     fn lines(&self) -> impl Iterator<Item = &Line> {
-        self.lines.iter().chain([&self.unfinished]).filter(|line| !line.bytes.is_empty())
+        self.lines.iter().chain([&self.unfinished]).filter(|line| !line.start.bytes().is_empty())
     }
 }
 

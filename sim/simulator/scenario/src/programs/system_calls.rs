@@ -2,7 +2,6 @@
 
 use crate::units::counted;
 use serde::{Deserialize, Serialize};
-use std::cell::RefCell;
 use std::fmt::{Display, Formatter};
 use std::io::Write;
 
@@ -48,35 +47,10 @@ impl Display for Unsimulated {
 #[derive(Clone, Debug, Default)]
 pub(crate) struct CallLog {
     /// The roles that have the key `strict`.
-    strict_roles: Vec<&'static str>,
+    pub(super) strict_roles: Vec<&'static str>,
     /// The answers are in the order of their first occurrence.
     pub unsimulated: Vec<Unsimulated>,
     pub traced_node: Option<String>,
-}
-
-thread_local! {
-    /// The log of the run whose handlers are running. It bypasses the world, so it changes no fingerprint.
-    static CURRENT: RefCell<Option<CallLog>> = const { RefCell::new(None) };
-}
-
-/// Adds an answer to the result of the run on this thread.
-pub fn report_unsimulated(answer: Unsimulated) {
-    CURRENT.with_borrow_mut(|log| {
-        if let Some(log) = log {
-            *log.calls_like(answer) += 1;
-        }
-    });
-}
-
-/// Whether the run on this thread gives a role the key `strict`.
-pub fn is_strict(role: &str) -> bool {
-    CURRENT.with_borrow(|log| log.as_ref().is_some_and(|log| log.strict_roles.contains(&role)))
-}
-
-/// Whether the run on this thread prints the system calls of a node.
-#[inline]
-pub fn is_traced(node: &str) -> bool {
-    CURRENT.with_borrow(|log| log.as_ref().is_some_and(|log| log.traced_node.as_deref() == Some(node)))
 }
 
 /// Prints a line of the trace at once, since a trace has no limit and its run may never end.
@@ -90,12 +64,8 @@ impl CallLog {
         CallLog { strict_roles, ..CallLog::default() }
     }
 
-    /// Makes this the log of the programs that `body` runs, which must not unwind.
-    pub fn collect<T>(&mut self, body: impl FnOnce() -> T) -> T {
-        let outer = CURRENT.replace(Some(std::mem::take(self)));
-        let result = body();
-        *self = CURRENT.replace(outer).unwrap_or_default();
-        result
+    pub(super) fn count(&mut self, answer: Unsimulated) {
+        *self.calls_like(answer) += 1;
     }
 
     /// Adds what only a set-up or a liveness check has met. A check's copy of the run began with the run's own counts.

@@ -13,7 +13,7 @@ use crate::abi::{Errno, PAGE, Registers, TICKS_PER_SECOND};
 use crate::backend::region::{self, Content, WRITABLE};
 use crate::shortage::{self, NO_MEMORY, Needed};
 use libc::*;
-use scenario::{ChildTime, check_alarm};
+use scenario::ChildTime;
 use std::fs::File;
 use std::io::{self, PipeReader, PipeWriter, Read, Write};
 use std::mem::offset_of;
@@ -391,7 +391,6 @@ impl Child {
         self.save(context);
         if context.cause().signal == SIGPROF {
             affinity::count_tick();
-            check_alarm();
         }
     }
 

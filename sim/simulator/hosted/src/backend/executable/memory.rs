@@ -27,7 +27,7 @@ impl Space {
             SYS_madvise => self.advise(&span(at, len)?, argument as i32),
             _ => mapping::sync(&self.layout, os, registers),
         };
-        mapping::check_count(&self.layout, os, result);
+        mapping::check_memory(&self.layout, os, registers, result);
         os.release_views();
         result
     }

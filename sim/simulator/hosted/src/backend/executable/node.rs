@@ -17,12 +17,11 @@ use crate::backend::x86::{self, TRAP};
 use crate::linux::call::{Call, Stop};
 use crate::linux::signals::Delivery;
 use crate::linux::threads::ThreadId;
-use crate::linux::{Next, Os, SPIN_LIMIT};
+use crate::linux::{Next, Os, Problem, SPIN_LIMIT};
 use crate::setup::Command;
 use contract::Time;
 use contract::time::nanos;
 use libc::{REG_EFL, REG_RAX, REG_RBX, REG_RCX, REG_RDX, REG_RIP, REG_RSP};
-use scenario::Blame;
 use scenario::foreign::Caller;
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -75,16 +74,16 @@ impl Backend for Node {
             self.start(command);
         }
         self.run_ready_threads();
-        while self.os.is_job_due() {
-            let job = {
+        while self.os.is_observer_due() {
+            let spawned = {
                 let _caller = Caller::new(Box::new(kernel::Origin::default));
-                self.os.advance_job()
+                self.os.advance_observer()
             };
-            if let Some(command) = job {
+            if let Some(command) = spawned {
                 self.start(command);
             }
             // Scripts that are due together must all be loaded first, or each would end before the next begins.
-            if self.os.is_job_due() { self.clean_up() } else { self.run_ready_threads() }
+            if self.os.is_observer_due() { self.clean_up() } else { self.run_ready_threads() }
         }
     }
 
@@ -134,7 +133,6 @@ impl Node {
     /// Loads a program into the current process, which is a child of init.
     fn start(&mut self, mut command: Command) {
         let _caller = Caller::new(Box::new(kernel::Origin::default));
-        self.os.add_sdk_variable(&mut command);
         self.os.search_program(&mut command);
         match loader::load(&mut self.os, &mut command) {
             Ok(loaded) => {
@@ -142,17 +140,9 @@ impl Node {
                 self.threads.insert(thread.id.index(), thread);
             }
             Err(Stop::Refused(refusal)) => _ = self.os.refuse(&refusal),
-            // A fault of the node's disk, after which it starts again.
-            Err(Stop::Errno(libc::EIO | libc::EMFILE)) => {
-                self.os.end_with_error(format!("cannot read {}", command.path));
-            }
             Err(stop) => {
-                let error = std::io::Error::from_raw_os_error(if let Stop::Errno(number) = stop { number } else { 0 });
-                let (blame, remedy) = match self.os.setup.container() {
-                    Some(_) => (Blame::Program, "add it to the image or to `mounts`, or name another program"),
-                    None => (Blame::Machine, "install it, or add its folder to `mounts`"),
-                };
-                self.os.fail_as(blame, format!("the program needs {:?}: {error}; {remedy}", command.path));
+                let error = if let Stop::Errno(number) = stop { number } else { 0 };
+                self.os.give_up(Problem::CannotLoad { path: command.path, error });
             }
         }
     }
@@ -238,14 +228,14 @@ impl Node {
                 thread.cycle = Some(cycle);
                 self.os.attempt(&mut Call::new(private::CYCLE), &Syscall::Other);
             }
-            Event::Silent => self.os.fail_in_program(format!(
+            Event::Silent => self.os.give_up(Problem::Overrun(format!(
                 "a thread computed for {SPIN_SECONDS} s without a system call: \
                  end the loop, or call `sched_yield` in it\n{SPIN_LIMIT}"
-            )),
-            Event::Tick => self.os.fail_in_program(format!(
+            ))),
+            Event::Tick => self.os.give_up(Problem::Overrun(format!(
                 "a node uses more than {} GiB of memory: configure smaller caches, or look for a leak",
                 HEAP_BYTES >> 30
-            )),
+            ))),
         }
         false
     }
@@ -279,6 +269,9 @@ impl Node {
         let event = loop {
             let space = self.spaces.get_mut(&thread.space).expect("a space lasts as long as its threads");
             let mut event = space.link.run(&mut slice, &mut thread.context, &mut self.os.busy);
+            if matches!(event, Event::Tick) {
+                self.os.outside.check_alarm();
+            }
             if let Some(accesses) = &mut accesses {
                 let Some(other) = accesses.filter(event, space, &mut slice) else { continue };
                 event = other;

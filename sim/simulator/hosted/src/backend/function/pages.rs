@@ -5,7 +5,7 @@
 use super::image::{HEAP, MAPPINGS};
 use crate::abi::{Errno, HEAP_BYTES, MAPPINGS_MAX, PAGE, Registers};
 use crate::backend::layout::{Backing, Layout, Mapping, merge, span};
-use crate::backend::mapping::{backing, check_count, sync};
+use crate::backend::mapping::{backing, check_memory, sync};
 use crate::backend::region::{self, Content, WRITABLE, checked};
 use crate::linux::Os;
 use crate::linux::mapped::Extent;
@@ -48,7 +48,7 @@ impl Pages {
             libc::SYS_madvise => self.advise(at, len, argument as i32),
             _ => sync(&self.all, os, registers),
         };
-        check_count(&self.all, os, result);
+        check_memory(&self.all, os, registers, result);
         os.release_views();
         result
     }

@@ -6,10 +6,10 @@ use super::provided::Provided;
 use super::{Descriptor, Kind};
 use crate::abi::memory::{Sink, Source};
 use crate::abi::syscall::{DataCall, PathAt};
-use crate::linux::Os;
 use crate::linux::call::{Call, Reply, Stop, decline, errno};
 use crate::linux::descriptors::Object;
 use crate::linux::ids::FileId;
+use crate::linux::{Observation, Os};
 use contract::disk::Storage;
 use contract::machine::ALL_BYTES;
 use contract::{File, Open};
@@ -36,7 +36,9 @@ impl Os {
             DataCall::Seek { by, whence } => self.seek_file(descriptor, by, whence),
             DataCall::Truncate { len } => self.truncate_file(descriptor, unsigned(len)?),
             DataCall::Allocate { mode, offset, len } => self.allocate_file(descriptor, mode, offset, len),
-            DataCall::Sync { is_data_only } => self.sync_file(descriptor, is_data_only),
+            DataCall::Sync { is_data_only } => {
+                self.sync_file(descriptor, is_data_only).inspect(|_| self.observe(Observation::Synced))
+            }
             DataCall::SyncDisk if self.is_in_memory(descriptor) => Ok(0),
             DataCall::SyncDisk => self.handle(descriptor).and_then(|_| self.sync_disk()),
             DataCall::Hint => self.file_at(descriptor, libc::ESPIPE).map(|_| 0),
@@ -47,7 +49,9 @@ impl Os {
     /// Answers as a file would from which each line is taken away at once.
     fn facts_call(&mut self, descriptor: i32, operation: DataCall<'_>) -> Reply {
         match operation {
-            DataCall::WriteAt { from, .. } => self.write_facts(self.handle(descriptor)?, from?),
+            DataCall::WriteAt { from, .. } => {
+                self.write(&mut Call::new(libc::SYS_write), self.handle(descriptor)?, from?)
+            }
             DataCall::Seek { by, .. } => Ok(unsigned(by)? as usize),
             DataCall::List { .. } => errno(libc::ENOTDIR),
             _ => Ok(0),

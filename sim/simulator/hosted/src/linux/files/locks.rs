@@ -188,7 +188,7 @@ impl Os {
             Object::Epoll(_) | Object::Counter { .. } | Object::Timer(_) | Object::Inotify | Object::Signals { .. } => {
                 Subject::Anonymous
             }
-            Object::Output | Object::Netlink | Object::Facts(..) | Object::Healed | Object::Steps(_) => {
+            Object::Output | Object::Netlink | Object::Facts(..) | Object::Healed | Object::Feed(_) => {
                 Subject::Stream(handle)
             }
         })

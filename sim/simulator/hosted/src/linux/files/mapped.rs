@@ -7,16 +7,15 @@
 
 use super::Kind;
 use crate::abi::Errno;
-use crate::linux::Os;
 use crate::linux::call::{Call, Stop};
 use crate::linux::descriptors::Object;
 use crate::linux::ids::Handle;
+use crate::linux::{Os, Problem};
 use crate::outside::{Change, Touched};
 use crate::shortage::{NO_MEMORY, Needed};
 use contract::DiskError;
 use contract::disk::Storage;
 use contract::machine::DiskTiming;
-use scenario::Blame;
 use std::ops::Range;
 use std::os::unix::fs::FileExt;
 use std::sync::Arc;
@@ -123,7 +122,7 @@ impl Os {
         };
         if end.saturating_sub(start) > MAPPED_FILE_BYTES_MAX {
             let limit = MAPPED_FILE_BYTES_MAX >> 30;
-            self.fail_as(Blame::Limit, format!("a mapped file has more than {limit} GiB: configure a smaller one"));
+            self.give_up(Problem::Limit(format!("a mapped file has more than {limit} GiB: configure a smaller one")));
             return Err(DiskError::Io);
         }
         while start < end {

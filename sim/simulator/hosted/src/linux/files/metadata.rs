@@ -144,7 +144,7 @@ impl Os {
             Object::Output if self.setup.capabilities.has_stream_paths => Subject::Special(libc::S_IFIFO),
             Object::Socket(_) => Subject::Special(libc::S_IFSOCK),
             Object::Facts(..) => Subject::Facts,
-            Object::Null | Object::Zero | Object::Random | Object::Output | Object::Steps(_) | Object::Healed => {
+            Object::Null | Object::Zero | Object::Random | Object::Output | Object::Feed(_) | Object::Healed => {
                 Subject::Special(libc::S_IFCHR)
             }
             _ => Subject::Special(0),

@@ -88,7 +88,7 @@ impl Os {
             return errno(libc::EACCES);
         } else if self.has_lower_contents(stat.inode) {
             let is_executable =
-                self.permissions(stat.inode).is_some_and(|mode| mode & 0o111 != 0) || self.is_in_test_template(path);
+                self.permissions(stat.inode).is_some_and(|mode| mode & 0o111 != 0) || self.is_always_executable(path);
             match self.open_provided(stat.inode)? {
                 Kind::Mounted(file) if is_executable => Contents::Mounted(file),
                 _ => return errno(libc::EACCES),

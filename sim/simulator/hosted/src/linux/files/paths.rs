@@ -252,10 +252,10 @@ pub(super) fn path_text(bytes: &[u8]) -> Result<String, Stop> {
 pub fn device(path: &str) -> Option<Object> {
     match path {
         "dev/null" | "dev/stdin" => Some(Object::Null),
-        "dev/facts" => Some(Object::Facts(Dialect::Facts, Vec::new())),
-        "dev/antithesis" | "dev/shm/sdk.jsonl" => Some(Object::Facts(Dialect::Antithesis, Vec::new())),
+        "dev/facts" => Some(Object::Facts(Dialect::Facts)),
+        "dev/antithesis" | "dev/shm/sdk.jsonl" => Some(Object::Facts(Dialect::Antithesis)),
         "dev/healed" => Some(Object::Healed),
-        "dev/steps" => Some(Object::Steps(Vec::new())),
+        crate::abi::FEED => Some(Object::Feed(Vec::new())),
         "dev/zero" => Some(Object::Zero),
         "dev/random" | "dev/urandom" => Some(Object::Random),
         // In a container, the streams of process 1 are its log.

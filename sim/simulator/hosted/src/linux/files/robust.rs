@@ -5,12 +5,11 @@
 //! After a reboot the record is gone and they stay locked, as on Linux.
 
 use super::mapped::View;
-use crate::linux::Os;
+use crate::linux::{Os, Problem};
 use crate::outside::Change;
 use crate::volume::RECORDS;
 use contract::disk::Storage;
 use contract::{DiskError, Open};
-use scenario::Blame;
 
 // From linux/futex.h.
 const WAITERS: u32 = 1 << 31;
@@ -56,10 +55,9 @@ impl Os {
         held.retain(|it| it.owner != owner);
         held.extend(places.iter().map(|&place| Held { place, owner }));
         if self.write_record().is_err() {
-            self.fail_as(
-                Blame::Limit,
+            self.give_up(Problem::Limit(
                 "/dev/shm is too full to keep track of robust mutexes: store less in it".to_owned(),
-            );
+            ));
         }
     }
 

@@ -1,4 +1,4 @@
-//! Looks at the files of a test template as a program on the node would, so that it may lie in an image.
+//! Looks at files for the observer as a program on the node would, so that they may lie in an image.
 
 use super::encoding::to_bytes;
 use super::mounted::Contents;
@@ -32,9 +32,9 @@ impl Os {
         !start.starts_with(b"#!") && !start.starts_with(b"\x7fELF")
     }
 
-    /// Such files often get their mode only from a Dockerfile, so all of them may be executed.
-    pub(super) fn is_in_test_template(&self, path: &[u8]) -> bool {
-        let template = self.setup.application().and_then(|it| it.test_template.as_ref());
-        template.and_then(|it| path.strip_prefix(it.folder.as_bytes())).is_some_and(|rest| rest.starts_with(b"/"))
+    /// See [`Setup::folder_of_scripts`](crate::setup::Setup::folder_of_scripts).
+    pub(super) fn is_always_executable(&self, path: &[u8]) -> bool {
+        let rest = self.setup.folder_of_scripts().and_then(|folder| path.strip_prefix(folder.as_bytes()));
+        rest.is_some_and(|rest| rest.starts_with(b"/"))
     }
 }

@@ -1,18 +1,17 @@
 //! The system calls that make, name, connect and shut sockets.
 
 use super::Kind;
-use super::connection::{Path, State};
+use super::connection::State;
 use super::options::{Key, Options};
 use super::pair::{End, Style};
 use super::udp::Udp;
 use crate::abi::memory::{In, Out, ValueResult};
 use crate::abi::syscall::{NewSocket, SocketCall};
 use crate::addresses;
-use crate::linux::Os;
 use crate::linux::call::{Call, Reply, Stop, decline, errno, lack};
 use crate::linux::descriptors::Object;
 use crate::linux::ids::{Handle, SocketId};
-use scenario::NodeLog;
+use crate::linux::{Observation, Os, SocketEvent};
 use std::net::SocketAddr;
 
 /// The flags that may be added to the type of a socket.
@@ -62,8 +61,8 @@ impl Os {
                 self.net.listen(id, backlog, &mut self.outside.random)?;
                 if let Kind::Pair(_) = self.net[id].kind {
                     self.net.end(id).peer_identity = Some(self.process().identity());
-                } else if self.setup.capabilities.has_loader {
-                    NodeLog::update(self.setup.me, |log| log.contacts.note_listening(self.net[id].local()));
+                } else {
+                    self.observe(Observation::Socket(SocketEvent::Listening(self.net[id].local())));
                 }
             }
             SocketCall::Address { is_local, into } => {
@@ -73,6 +72,9 @@ impl Os {
             }
             SocketCall::GetOption { level, name, into } => {
                 let value = self.net.option(id, Key { level, name })?;
+                if (level, name) == (libc::SOL_SOCKET, libc::SO_ERROR) && value.iter().any(|byte| *byte != 0) {
+                    self.observe_socket_error(id);
+                }
                 into.store(&value[..value.len().min(into.room()?)])?;
             }
             SocketCall::SetOption { level, name, value } => {
@@ -231,14 +233,10 @@ impl Os {
             }
             Kind::Listener(_) | Kind::Pair(_) => return remote.and(errno(libc::EISCONN)),
         }
-        let connection = self.net.connection(id);
-        if is_new {
-            let Path { peer, remote, .. } = connection.path;
-            NodeLog::update(self.setup.me, |log| log.contacts.note_peer(peer));
-            if self.setup.capabilities.has_loader {
-                NodeLog::update(self.setup.me, |log| log.contacts.note_call(peer, remote.port()));
-            }
+        if let Some(flow) = self.net.flow(id).filter(|_| is_new) {
+            self.observe(Observation::Socket(SocketEvent::Connecting(flow)));
         }
+        let connection = self.net.connection(id);
         if connection.state == State::SynSent {
             let pending = if is_new || call.has_waited { libc::EINPROGRESS } else { libc::EALREADY };
             return match self.wait(call, handle, 0, self.net[id].options.write_timeout) {
@@ -251,6 +249,7 @@ impl Os {
             return Ok(0);
         }
         let error = connection.error.unwrap_or(libc::ECONNABORTED);
+        self.observe_socket_error(id);
         self.net[id].kind = Kind::Unconnected;
         errno(error)
     }

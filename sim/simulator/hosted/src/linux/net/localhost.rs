@@ -6,13 +6,12 @@
 use super::Kind;
 use super::connection::Path;
 use super::ports::{EPHEMERAL, Transport};
-use crate::linux::Os;
 use crate::linux::call::{Stop, Wait};
 use crate::linux::ids::SocketId;
+use crate::linux::{Observation, Os, Problem, SocketEvent};
 use crate::packet::NAMELESS;
 use contract::machine::Claim;
 use contract::{Duration, ProcessId};
-use scenario::{Blame, NodeLog};
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr};
 
 /// A node's first call waits this long for a listener of its own, which another of its threads may be starting.
@@ -20,32 +19,20 @@ const PATIENCE: Duration = Duration::from_secs(1);
 const LOOK: Duration = Duration::from_millis(50);
 
 impl Os {
-    fn shares_loopback(&self) -> bool {
-        self.setup.application().is_some_and(|it| !it.has_own_loopback)
-    }
-
-    pub(in crate::linux) fn claimants(&mut self, claim: Claim) -> Vec<ProcessId> {
-        let ids = self.outside.ask_machine_for_list(|it| it.claimants(claim).iter().map(|id| id.0.into()).collect());
-        ids.into_iter().map(|id| ProcessId(id as u32)).collect()
-    }
-
     /// Offers the port that a program has just bound to the other nodes.
     pub(super) fn lend_port(&mut self, id: SocketId, address: SocketAddr) {
         let port = address.port();
-        if port == 0 || self.net[id].is_datagram() || !self.shares_loopback() {
+        if port == 0 || self.net[id].is_datagram() || !self.setup.shares_loopback() {
             return;
         }
-        if self.claimants(Claim::BorrowedPort(port)).contains(&self.setup.me) {
+        if self.outside.claimants(Claim::BorrowedPort(port)).contains(&self.setup.me) {
             let role = self.setup.role;
-            return self.fail_as(
-                Blame::Simulator,
-                format!(
-                    "{role} binds port {port}, after `localhost:{port}` has led it to another role: \
+            return self.give_up(Problem::Unsupported(format!(
+                "{role} binds port {port}, after `localhost:{port}` has led it to another role: \
                      set `own_loopback = true` in [program.{role}], and reach other roles by their names"
-                ),
-            );
+            )));
         }
-        NodeLog::update(self.setup.me, |log| log.contacts.note_shared_loopback());
+        self.observe(Observation::Socket(SocketEvent::SharedLoopback));
         self.outside.tell_machine(|machine| machine.claim(Claim::Port(port)));
         if address.ip().is_unspecified() {
             self.outside.tell_machine(|machine| machine.claim(Claim::OpenPort(port)));
@@ -57,17 +44,17 @@ impl Os {
         let (ip, port) = (remote.ip().to_canonical(), remote.port());
         let is_local =
             [IpAddr::from(Ipv4Addr::LOCALHOST), Ipv6Addr::LOCALHOST.into()].contains(&ip) || ip.is_unspecified();
-        if !is_local || !self.shares_loopback() {
+        if !is_local || !self.setup.shares_loopback() {
             return Ok(false);
         }
-        NodeLog::update(self.setup.me, |log| log.contacts.note_shared_loopback());
+        self.observe(Observation::Socket(SocketEvent::SharedLoopback));
         let Some(peer) = self.lender(port) else { return Ok(false) };
         self.await_own_listener(port)?;
         self.bind_distinctly(id)?;
         let path = self.net.route(id, remote, &mut self.outside.random)?;
         self.net.open(id, Path { peer, ..path }, NAMELESS, &mut self.outside);
         self.outside.tell_machine(|machine| machine.claim(Claim::BorrowedPort(port)));
-        NodeLog::update(self.setup.me, |log| log.contacts.note_borrowed_port(port));
+        self.observe(Observation::Socket(SocketEvent::BorrowedPort(port)));
         Ok(true)
     }
 
@@ -76,7 +63,7 @@ impl Os {
         if self.net.holders(Transport::Tcp, port).any(|it| matches!(self.net[it].kind, Kind::Listener(_))) {
             return None;
         }
-        let mut nodes = self.claimants(Claim::Port(port));
+        let mut nodes = self.outside.claimants(Claim::Port(port));
         let role_of = |node: &ProcessId| self.setup.processes[node.0 as usize].role;
         let role = role_of(nodes.first()?);
         if role == self.setup.role || nodes.iter().any(|node| role_of(node) != role) {
@@ -84,18 +71,18 @@ impl Os {
         }
         // If each of several nodes has the port on its loopback, it is meant for that node alone.
         if self.setup.processes.iter().filter(|it| it.role == role).count() > 1 {
-            nodes = self.claimants(Claim::OpenPort(port));
+            nodes = self.outside.claimants(Claim::OpenPort(port));
         }
         nodes.get(if nodes.len() > 1 { self.outside.random.below(nodes.len()) } else { 0 }).copied()
     }
 
     fn await_own_listener(&mut self, port: u16) -> Result<(), Stop> {
         let now = self.outside.now;
-        let has_program = self.processes.living().any(|it| !it.is_job && self.threads.of(it.id).next().is_some());
+        let has_program = self.processes.living().any(|it| !it.is_auxiliary && self.threads.of(it.id).next().is_some());
         let is_at_work = |it| it != self.threads.current && self.threads.wait_of(it) != Some(Wait::Child);
         let is_early = now < *self.net.first_tries.entry(port).or_insert(now) + PATIENCE;
         let may_come = is_early && has_program && self.threads.living().any(is_at_work);
-        if may_come && !self.claimants(Claim::BorrowedPort(port)).contains(&self.setup.me) {
+        if may_come && !self.outside.claimants(Claim::BorrowedPort(port)).contains(&self.setup.me) {
             return Err(Stop::Wait { on: Wait::Stall, until: Some(now + LOOK) });
         }
         Ok(())

@@ -5,8 +5,8 @@
 //! `connection`, with a `sender` and a `receiver`.
 //! `orphans` carries connections on after the program has ended, and `dns` is the node's name server.
 //! `unix` has the names of Unix sockets, `groups` multicast and broadcast, and `control` the control messages.
-//! `rights` passes descriptors, and `netlink` lists the `interfaces`. `localhost` may lead to another node, and `service`
-//! answers in place of a program.
+//! `rights` passes descriptors, and `netlink` lists the `interfaces`. `localhost` may lead to another node, and
+//! `observed` reports to the observer.
 
 mod calls;
 mod connection;
@@ -18,6 +18,7 @@ pub mod interfaces;
 mod linger;
 mod localhost;
 mod netlink;
+mod observed;
 mod options;
 mod orphans;
 mod pair;
@@ -27,7 +28,6 @@ mod receiver;
 mod rights;
 mod rtnetlink;
 mod sender;
-mod service;
 mod tcp;
 mod time_wait;
 mod transfer;
@@ -36,10 +36,10 @@ mod udp;
 mod unix;
 mod wire;
 
-use super::Os;
 use super::call::{Stop, errno};
 use super::descriptors::{READABLE, WRITABLE};
 use super::ids::{Handle, SocketId};
+use super::{Observation, Os, SocketEvent};
 use crate::outside::Outside;
 use crate::packet::{Body, Packet};
 use crate::setup::Setup;
@@ -111,16 +111,20 @@ pub struct Net {
     /// The descriptions that were on their way to sockets that have been closed, until they are released.
     pub(super) undelivered: Vec<Handle>,
     pub(super) netlinks: BTreeMap<Handle, netlink::Netlink>,
-    /// `None` unless the node is an outside service.
-    served: Option<Box<service::Served>>,
+    /// Whether the observer answers on all TCP ports, and the connection for which it has yet to do so.
+    is_served: bool,
+    unserved: Option<SocketId>,
     /// When a program first tried each port of `localhost` that another node has.
     first_tries: BTreeMap<u16, Time>,
 }
 
 impl Net {
     pub fn new(setup: &Setup, outside: &mut Outside) -> Net {
-        let served = setup.application().and_then(|it| it.outside.as_ref()).map(service::Served::new);
-        Net { served, zone: Zone::of(setup), ..Net::of(setup.me, setup.processes.len() as u32, outside) }
+        Net {
+            is_served: setup.is_served_by_observer(),
+            zone: Zone::of(setup),
+            ..Net::of(setup.me, setup.processes.len() as u32, outside)
+        }
     }
 
     fn of(me: ProcessId, processes: u32, outside: &mut Outside) -> Net {
@@ -140,7 +144,8 @@ impl Net {
             time_wait: time_wait::TimeWait::default(),
             undelivered: vec![],
             netlinks: BTreeMap::new(),
-            served: None,
+            is_served: false,
+            unserved: None,
             first_tries: BTreeMap::new(),
         }
     }
@@ -293,13 +298,19 @@ impl std::ops::IndexMut<SocketId> for Net {
 impl Os {
     /// Releases a socket whose last descriptor has been closed.
     pub(super) fn socket_close(&mut self, id: SocketId) {
+        if self.setup.capabilities.has_loader && self.net.flow(id).is_some_and(|flow| flow.is_outgoing) {
+            let was_connecting = self.net.is_connecting(id);
+            self.observe(Observation::Socket(SocketEvent::Closed { socket: id, was_connecting }));
+        }
         self.net.close(id, &mut self.outside, &mut self.changed);
     }
 
     #[inline]
     pub(super) fn receive(&mut self, from: ProcessId, packet: Packet) {
         self.net.receive(from, packet, &mut self.outside, &mut self.changed);
-        self.print_requests();
+        if let Some(id) = self.net.unserved.take() {
+            self.serve(id);
+        }
     }
 
     pub(super) fn expire_sockets(&mut self) {

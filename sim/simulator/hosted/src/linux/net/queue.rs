@@ -39,6 +39,19 @@ impl Queue {
         self.pieces.iter().flat_map(|piece| piece.iter().copied()).skip(self.offset)
     }
 
+    /// A copy of the first `count` bytes, or of all.
+    pub fn first(&self, count: usize) -> Vec<u8> {
+        let (mut bytes, mut skip) = (Vec::new(), self.offset);
+        for piece in &self.pieces {
+            if bytes.len() == count {
+                break;
+            }
+            let piece = &piece[std::mem::take(&mut skip)..];
+            bytes.extend_from_slice(&piece[..piece.len().min(count - bytes.len())]);
+        }
+        bytes
+    }
+
     /// Copies the first `count` bytes, and stores them after the first `skip` of `into`.
     #[inline]
     pub fn copy(&self, into: Sink<'_>, skip: usize, count: usize) -> Reply {

@@ -122,8 +122,7 @@ impl Net {
             (body, _) => return reject(from, Packet { ports: packet.ports, body }, outside),
         }
         self.serve_names(id, outside);
-        self.serve_requests(id, outside);
-        self.settle(id);
+        if self.is_served { self.unserved = Some(id) } else { self.settle(id) }
     }
 
     /// Each copy of a SYN opens a connection of its own. The peer completes one, and resets the others.
@@ -132,7 +131,7 @@ impl Net {
         let local: SocketAddr = (hosts.to, packet.ports.to).into();
         let remote = (hosts.from, packet.ports.from).into();
         let (family, options) = match self.addressee(Transport::Tcp, local, remote) {
-            _ if local == NAME_SERVER || self.served.is_some() => (libc::AF_INET, Options::default()),
+            _ if local == NAME_SERVER || self.is_served => (libc::AF_INET, Options::default()),
             Some(listener) if self.listener(listener).is_full() => return,
             Some(listener) => (self[listener].family, self[listener].options.clone()),
             None => return reject(from, packet, outside),
@@ -147,7 +146,7 @@ impl Net {
     /// Takes the segment that ends a handshake, and returns the listener.
     fn complete(&mut self, id: SocketId, segment: Segment, outside: &mut Outside) -> Option<Handle> {
         let Path { local, remote, .. } = self.connection(id).path;
-        if local == NAME_SERVER || self.served.is_some() {
+        if local == NAME_SERVER || self.is_served {
             self.establish(id, segment, outside);
             return None;
         }

@@ -10,9 +10,9 @@ use super::unix;
 use crate::abi::memory::{In, Sink, Source};
 use crate::abi::messages::Batch;
 use crate::abi::syscall::{Incoming, Outgoing};
-use crate::linux::Os;
 use crate::linux::call::{Call, Reply, Stop, Wait, duration, errno, lack};
 use crate::linux::ids::{Handle, SocketId};
+use crate::linux::{IoError, Observation, Os, Transfer};
 use contract::Duration;
 use libc::{MSG_DONTWAIT, MSG_PEEK, MSG_TRUNC, MSG_WAITALL};
 
@@ -219,7 +219,7 @@ impl Os {
             count = self.shorten(handle, count);
         }
         if !is_peek && self.setup.capabilities.has_loader {
-            self.follow_input(id, count);
+            self.observe_input(id, count);
         }
         let (is_at_end, hides_error) = match &mut self.net[id].kind {
             Kind::Connection(connection) => {
@@ -254,20 +254,6 @@ impl Os {
             Ok(call.progress)
         } else {
             self.net[id].take_error().map_or(Ok(0), errno)
-        }
-    }
-
-    /// Reports what the process is about to read from TCP.
-    fn follow_input(&mut self, id: SocketId, count: usize) {
-        let Kind::Connection(connection) = &self.net[id].kind else { return };
-        let (ends, is_outgoing) = ((connection.path.local, connection.path.remote), self.net[id].bound.is_some());
-        if count > 0 {
-            if let Some(replies) = self.jobs.replies().filter(|_| is_outgoing) {
-                replies.add_received(ends, connection.receiver.input.bytes().take(count));
-            }
-            self.note_received();
-        } else if is_outgoing && connection.is_read_closed() && self.process().awaits_reply {
-            self.note_error(libc::ECONNRESET);
         }
     }
 
@@ -323,12 +309,15 @@ impl Os {
                 let to = to.map(|address| self.address(id, address)).transpose()?;
                 let sent = self.net.send_udp(id, from, to, control, &mut self.outside, &mut self.changed);
                 if std::mem::take(&mut self.net.has_failed_lookup) {
-                    self.note_error(libc::EHOSTUNREACH);
+                    self.observe(Observation::Error(IoError::Lookup));
                 }
                 return sent;
             }
             Kind::Pair(_) => {
                 let to = to.map(|address| self.find_unix(id, address)).transpose()?;
+                if self.setup.capabilities.has_loader {
+                    self.observe_transfer(Transfer::SentLocally);
+                }
                 // Descriptors travel with the first byte of a stream.
                 let passes = call.progress == 0 && (from.len() > 0 || self.net[id].is_datagram());
                 let handles = control.descriptors.iter().filter(|_| passes).map(|it| self.handle(*it));
@@ -364,10 +353,10 @@ impl Os {
             count = self.shorten(handle, count);
         }
         let bytes = from.gather(skip, count)?;
-        let path = self.net.connection(id).path;
-        self.note_sent((path.local, path.remote), &bytes);
-        if path.peer != self.setup.me {
-            self.note_handover(path.peer, self.net[id].bound.is_some(), &bytes);
+        if self.setup.capabilities.has_loader
+            && let Some(flow) = self.net.flow(id)
+        {
+            self.observe_transfer(Transfer::Sent { flow, bytes: &bytes });
         }
         self.net.change(id, &mut self.outside, |connection, outside| {
             connection.sender.push(bytes);

@@ -4,6 +4,7 @@
 
 use super::http::{HEADERS_MAX, take_chunks};
 use crate::application::handovers::step_ids;
+use crate::file::mask::Mask;
 use contract::program::OutsideService;
 use httparse::{EMPTY_HEADER, Header, Status};
 use serde_json::json;
@@ -22,6 +23,7 @@ const OK: &str = "200 OK";
 pub struct Service {
     /// See [`OutsideService::effects`].
     named: Option<Vec<String>>,
+    mask: Mask,
     /// For each id and each endpoint, the numbers of the requests that took effect.
     effects: Effects,
     /// The same for look-ups, which count only as long as no other request has had an id.
@@ -64,8 +66,8 @@ enum Parsed {
 
 impl Service {
     /// A service that has had no request.
-    pub fn new(settings: &OutsideService) -> Service {
-        Service { named: settings.effects.clone(), ..Service::default() }
+    pub fn new(settings: &OutsideService, mask: Mask) -> Service {
+        Service { named: settings.effects.clone(), mask, ..Service::default() }
     }
 
     /// Each id as often as it has taken effect. Requests to different endpoints, such as an authorisation and its
@@ -118,6 +120,7 @@ impl Service {
             false => (OK, success(self.requests), "is not counted"),
         };
         let ids = String::from_iter(ids.iter().map(|id| format!(" with {id}")));
+        let line = self.mask.applied_to(line);
         self.log += &format!("{line:.SHOWN_CHARS$}{ids:.SHOWN_CHARS$} {outcome}\n");
         (status, body)
     }

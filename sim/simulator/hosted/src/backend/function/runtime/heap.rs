@@ -21,6 +21,13 @@ static mut TOP: usize = 0;
 static mut END: usize = 0;
 /// The first free block of each class. A free block begins with the address of the next.
 static mut FREE: [usize; CLASSES] = [0; CLASSES];
+static mut HAS_RUN_OUT: bool = false;
+
+/// Whether an allocation has failed.
+pub(super) fn has_run_out() -> bool {
+    // SAFETY: only one thread of the process runs at a time.
+    unsafe { HAS_RUN_OUT }
+}
 
 /// The address of the variable that says how far the heap has been used.
 pub fn top() -> usize {
@@ -59,6 +66,7 @@ unsafe fn allocate(size: usize, alignment: usize) -> *mut u8 {
     // inside the heap, and have room for the header and the alignment.
     unsafe {
         if class >= CLASSES || FREE[class] == 0 && END - TOP < HEADER + capacity(class) {
+            HAS_RUN_OUT = true;
             with_errno(-libc::ENOMEM as isize);
             return null_mut();
         }

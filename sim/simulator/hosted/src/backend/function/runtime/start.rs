@@ -77,8 +77,8 @@ pub(super) extern "C" fn no_backtrace() -> i32 {
 }
 
 pub(super) unsafe extern "C" fn abort() {
-    // SAFETY: the call has no arguments.
-    unsafe { call(private::ABORT, []) };
+    // SAFETY: the argument is a flag.
+    unsafe { call(private::ABORT, [heap::has_run_out().into()]) };
 }
 
 /// Clears the stack below the caller, where reading the host's parameters has left addresses that differ between runs.

@@ -8,7 +8,7 @@
 //! - It also *redirects* the stand-in to that entry, wherever the stand-in is moved. A directory merges with the entry,
 //!   and a file borrows its contents until it is first written. Both keep the entry's inode number.
 //!
-//! The program cannot see this step, which takes no time and is durable at once. Its own call is then one ordinary call
+//! The program cannot see this copy, which takes no time and is durable at once. Its own call is then one ordinary call
 //! of the disk, so syncs, faults and power losses need to know nothing about the overlay.
 
 mod copy_up;

@@ -1,6 +1,7 @@
 //! Finds the error replies that a `step` or a `finally` got. `curl`, `redis-cli` and many scripts exit with 0 after one.
 
-use crate::shell;
+use super::shell;
+use scenario::Mask;
 use scenario::application::wire::{self, Frame, Meaning};
 use std::collections::BTreeMap;
 use std::net::SocketAddr;
@@ -31,7 +32,7 @@ struct Streams {
     reads: BTreeMap<usize, usize>,
 }
 
-/// An error reply that nothing has made up for.
+/// An error reply from which the client has not recovered.
 pub(super) struct Refusal {
     /// `None` if the reply cannot be read.
     reply: Option<String>,
@@ -64,9 +65,13 @@ impl Replies {
     }
 
     /// Only connections on which the attempt has sent something are followed.
-    pub fn add_received(&mut self, ends: Ends, bytes: impl Iterator<Item = u8>) {
+    pub fn follows(&self, ends: Ends) -> bool {
+        self.connections.contains_key(&ends)
+    }
+
+    pub fn add_received(&mut self, ends: Ends, bytes: &[u8]) {
         let Some(Streams { received, reads, .. }) = self.connections.get_mut(&ends) else { return };
-        received.extend(bytes.take(STREAM_MAX - received.len()));
+        received.extend(&bytes[..bytes.len().min(STREAM_MAX - received.len())]);
         self.reads += 1;
         reads.entry(received.len()).or_insert(self.reads);
     }
@@ -82,7 +87,7 @@ impl Replies {
     }
 
     /// An outage comes first, because it may be the reason for a rejection.
-    pub fn refusal(&self) -> Option<Refusal> {
+    pub fn refusal(&self, mask: &Mask) -> Option<Refusal> {
         let decoded =
             self.connections.values().filter_map(|it| Some((it, wire::decode(&it.sent, &it.received, &|_| false)?)));
         let decoded = Vec::from_iter(decoded);
@@ -91,9 +96,12 @@ impl Replies {
             conversation.exchanges().map(move |(request, reply)| Exchange { request, reply, read: read(reply) })
         }));
         all.sort_by_key(|exchange| exchange.read);
-        let open = (0..all.len()).filter(|at| !all[*at].is_done() && !is_made_up_for(&all, *at));
+        let open = (0..all.len()).filter(|at| !all[*at].is_done() && !was_recovered(&all, *at));
         let reply = open.map(|at| all[at].reply).min_by_key(|reply| reply.meaning != Meaning::Unavailable)?;
-        Some(Refusal { reply: Some(reply.text.clone()), is_outage: reply.meaning == Meaning::Unavailable })
+        Some(Refusal {
+            reply: Some(mask.applied_to(reply.text.clone())),
+            is_outage: reply.meaning == Meaning::Unavailable,
+        })
     }
 }
 
@@ -108,8 +116,8 @@ impl Exchange<'_> {
     }
 }
 
-/// Whether the client has coped with the error reply at this position.
-fn is_made_up_for(all: &[Exchange<'_>], at: usize) -> bool {
+/// Whether the client has recovered from the error reply at this position.
+fn was_recovered(all: &[Exchange<'_>], at: usize) -> bool {
     let mut later = all[at + 1..].iter().filter(|it| it.is_done());
     let Some(request) = all[at].request else { return later.next().is_some() };
     if later.clone().any(|it| it.request.is_some_and(|again| again.identity == request.identity)) {
@@ -136,10 +144,10 @@ mod tests {
             let ends = (SocketAddr::from(([10, 0, 0, 1], port)), SocketAddr::from(([10, 0, 0, 2], 80)));
             replies.add_sent(ends, sent.as_bytes());
             for byte in received.bytes() {
-                replies.add_received(ends, std::iter::once(byte));
+                replies.add_received(ends, &[byte]);
             }
         }
-        replies.refusal().map_or("done", |it| if it.is_outage { "outage" } else { "rejected" })
+        replies.refusal(&Mask::default()).map_or("done", |it| if it.is_outage { "outage" } else { "rejected" })
     }
 
     fn http(line: &str) -> (String, String) {
@@ -149,7 +157,7 @@ mod tests {
     }
 
     #[test]
-    fn an_http_error_counts_unless_the_client_makes_up_for_it() {
+    fn an_http_error_counts_unless_the_client_recovers() {
         for (lines, expected) in [
             ("POST /a 200", "done"),
             ("POST /a 303", "done"),

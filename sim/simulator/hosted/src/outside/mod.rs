@@ -2,16 +2,20 @@
 //!
 //! A running program cannot be cloned. So its inputs and the host's answers are recorded, and a clone replays them.
 
+mod machine;
+
 use crate::lent::Lent;
 use crate::packet::{Body, Packet};
 use crate::volume::{Volume, on_file};
 use contract::disk::{Space, Stat, Storage};
-use contract::machine::{Attributes, Conditions, DiskTiming, InodeId, InodeMetadata, Machine, Notice, Update};
+use contract::machine::{Attributes, Conditions, DiskTiming, InodeId, InodeMetadata, Notice, Update};
 use contract::report::ProcessEvent;
 use contract::step::Steps;
 use contract::{DiskError, Duration, Fact, File, Open, ProcessId, Time, Wall};
 use std::hash::{Hash, Hasher};
 use std::sync::Arc;
+
+pub use machine::report_to;
 
 /// After this fact of a process, each of its disk calls that a fault makes fail is followed by `hosted.disk_failed`.
 /// The first incarnation since its machine booted also gets `hosted.cold_start`.
@@ -171,7 +175,7 @@ pub struct Outside {
     /// The largest message that the host carries.
     pub message_bytes: usize,
     pub conditions: Conditions,
-    /// Whether the host has a [`Machine`].
+    /// Whether the host has a [`Machine`](contract::machine::Machine).
     pub is_simulated: bool,
     /// Whether `/dev/shm` is in memory.
     pub has_tmpfs: bool,
@@ -287,7 +291,7 @@ impl Outside {
         }
     }
 
-    /// See [`Machine::note_socket_change`].
+    /// See [`Machine::note_socket_change`](contract::machine::Machine::note_socket_change).
     #[inline]
     pub fn note_socket_change(&mut self, sent: u64) {
         self.tell_machine(|machine| machine.note_socket_change(sent));
@@ -329,49 +333,9 @@ impl Outside {
         self.number(message, |host| Ok(host.expects_panic(message).into())) == Ok(1)
     }
 
-    /// Asks the host's steps, if it keeps any. Unlike [`Outside::ask`], this does not read the clock.
+    /// Asks the host's steps, if it keeps any.
     pub fn ask_steps(&mut self, ask: impl FnOnce(Option<&mut dyn Steps>) -> u64) -> u64 {
-        let Some(host) = self.host.get() else { return self.number_from_tape() };
-        let number = ask(host.steps());
-        self.tape.push(Entry::Answer { now: self.now, owed: self.owed, answer: Ok(Answer::Number(number)) });
-        number
-    }
-
-    /// Computes a number that a replay could not compute again.
-    pub fn recorded(&mut self, compute: impl FnOnce() -> u64) -> u64 {
-        self.ask_steps(|_| compute())
-    }
-
-    /// Asks the simulated machine. A real host answers 0.
-    pub fn ask_machine(&mut self, ask: impl FnOnce(&mut dyn Machine) -> u64) -> u64 {
-        if !self.is_simulated {
-            return 0;
-        }
-        self.number("machine", |host| Ok(host.machine().map_or(0, ask))).unwrap_or_default()
-    }
-
-    /// Asks the simulated machine for a list. A real host has an empty one.
-    pub fn ask_machine_for_list(&mut self, ask: impl Fn(&dyn Machine) -> Vec<u64>) -> Vec<u64> {
-        let len = self.ask_machine(|machine| ask(machine).len() as u64) as usize;
-        (0..len).map(|nth| self.ask_machine(|machine| ask(machine)[nth])).collect()
-    }
-
-    /// Tells the simulated machine something, unless this is a replay.
-    pub fn tell_machine(&mut self, tell: impl FnOnce(&mut dyn Machine)) {
-        if let Some(machine) = self.host.get().and_then(|host| host.machine()) {
-            tell(machine);
-        }
-    }
-
-    /// Makes a disk call that only a simulated machine has; `None` on a real host.
-    pub fn with_machine(
-        &mut self,
-        act: impl FnOnce(&mut dyn Machine) -> Result<(), DiskError>,
-    ) -> Option<Result<(), DiskError>> {
-        match self.number("machine", |host| host.machine().map_or(Ok(0), |machine| act(machine).and(Ok(1)))) {
-            Ok(0) => None,
-            result => Some(result.map(drop)),
-        }
+        self.recorded(|host| ask(host.steps()))
     }
 
     fn number_from_tape(&mut self) -> u64 {

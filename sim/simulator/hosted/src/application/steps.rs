@@ -1,17 +1,19 @@
 //! Answers the calls of [`steps`](crate::steps), and reads of `/dev/steps`. Only the beginning of a step lets other threads run.
 
-use super::call::{Stop, Wait};
 use super::step_mix::StepMix;
-use super::{Next, Os};
-use crate::abi::syscall::StepCall;
+use crate::abi::syscall::ObserverCall;
+use crate::linux::call::{Stop, Wait};
+use crate::linux::{Control, Next};
 use crate::outside::Random;
+use crate::setup::Setup;
 use contract::Duration;
 use contract::machine::Conditions;
 use contract::step::NextStep;
 use contract::time::nanos;
 use std::collections::BTreeMap;
+use std::sync::Arc;
 
-/// The result of [`StepCall::Next`] if no step is left.
+/// The result of [`ObserverCall::Next`] if no step is left.
 const NONE_LEFT: u64 = u64::MAX;
 /// Stands on the tape for a step that is not reseeded. Every seed there is odd.
 const NO_SEED: u64 = 0;
@@ -30,7 +32,8 @@ pub(super) struct Drawn {
 }
 
 /// How far a node has come in the steps of its workload.
-pub(super) struct Workload {
+pub(super) struct Steps {
+    setup: Arc<Setup>,
     mix: StepMix,
     pub begun: u64,
     /// This many of them do not count, because a server was unavailable.
@@ -41,34 +44,33 @@ pub(super) struct Workload {
     label: Option<u64>,
 }
 
-impl Workload {
-    pub fn new(conditions: Conditions, random: Random) -> Workload {
-        Workload { mix: StepMix::new(conditions, random), begun: 0, replaced: 0, undescribed: None, label: None }
+impl Steps {
+    pub fn new(setup: Arc<Setup>, conditions: Conditions, random: Random) -> Steps {
+        Steps { setup, mix: StepMix::new(conditions, random), begun: 0, replaced: 0, undescribed: None, label: None }
     }
 
     /// The step that the next fact describes.
     pub fn take_undescribed(&mut self) -> Option<u64> {
         self.undescribed.take().map(|(step, _)| step)
     }
-}
 
-impl Os {
-    #[cold]
-    pub(super) fn step_call(&mut self, operation: StepCall<'_>) -> Next {
+    pub fn answer(&mut self, linux: &mut Control<'_>, operation: ObserverCall<'_>) -> Next {
         let result = match operation {
-            StepCall::Next { has_more } => self.time_to_step(has_more, 0),
-            StepCall::Begin => {
-                let id = self.begin_step();
-                if self.reseed(id) {
-                    self.stall(OWN_EVENT);
+            ObserverCall::Next { has_more } => self.time_to_step(linux, has_more, 0),
+            ObserverCall::Begin => {
+                let id = self.begin_step(linux);
+                if self.reseed(linux, id) {
+                    linux.stall(OWN_EVENT);
                     return Next::Yield(id as isize);
                 }
                 id
             }
-            StepCall::Label { drawn } => self.steps.label.unwrap_or(drawn),
-            StepCall::Draw { drawn, bound } => self.draw(drawn, bound),
-            StepCall::Describe { words, id } => {
-                self.outside.describe_step(id, &words.to_string_lossy().unwrap_or_default());
+            ObserverCall::Label { drawn } => self.label.unwrap_or(drawn),
+            ObserverCall::Draw { drawn, bound } => draw(linux, drawn, bound),
+            ObserverCall::Describe { words, id } => {
+                linux
+                    .outside()
+                    .describe_step(id, &self.setup.mask.applied_to(words.to_string_lossy().unwrap_or_default()));
                 0
             }
         };
@@ -76,22 +78,21 @@ impl Os {
     }
 
     /// Begins the next step of an executable. Its line is empty if there is none.
-    pub(super) fn step_line(&mut self) -> Result<Vec<u8>, Stop> {
-        let reader = self.process().id;
-        self.steps.undescribed.take_if(|(_, taker)| *taker == reader);
+    pub fn next_line(&mut self, linux: &mut Control<'_>) -> Result<Vec<u8>, Stop> {
+        let reader = linux.process().id;
+        self.undescribed.take_if(|(_, taker)| *taker == reader);
         // Rests end with the faults, so that they cannot make a run miss its deadline.
-        let rests =
-            self.steps.mix.has_rests() && self.outside.ask_machine(|machine| (!machine.is_healed()).into()) != 0;
-        let rest = if rests { self.steps.mix.rest(self.outside.now) } else { Duration::ZERO };
-        match self.wait_for_step(rest) {
+        let rests = self.mix.has_rests() && linux.outside().ask_machine(|machine| (!machine.is_healed()).into()) != 0;
+        let rest = if rests { self.mix.rest(linux.now()) } else { Duration::ZERO };
+        match self.wait_for_step(linux, rest) {
             None => return Ok(Vec::new()),
             Some(wait) if !wait.is_zero() => {
-                return Err(Stop::Wait { on: Wait::Stall, until: Some(self.outside.now + wait) });
+                return Err(Stop::Wait { on: Wait::Stall, until: Some(linux.now() + wait) });
             }
             _ => {}
         }
-        let Drawn { step, id, draws } = self.draw_step();
-        self.steps.undescribed = Some((step, reader));
+        let Drawn { step, id, draws } = self.draw_step(linux);
+        self.undescribed = Some((step, reader));
         let mut line = format!("{{\"id\": {id}");
         for (name, drawn) in draws {
             line += &format!(", {}: {drawn}", serde_json::json!(name));
@@ -100,32 +101,32 @@ impl Os {
     }
 
     /// Ends a step of an executable, and returns the wait for the next: `usual`, unless the scenario lists its time.
-    pub(super) fn wait_for_step(&mut self, usual: Duration) -> Option<Duration> {
+    pub fn wait_for_step(&mut self, linux: &mut Control<'_>, usual: Duration) -> Option<Duration> {
         let nodes = self.setup.processes.iter().filter(|process| process.role == self.setup.role).count();
-        let has_more = self.steps.begun - self.steps.replaced < self.setup.requests.div_ceil(nodes as u64);
-        let wait = self.time_to_step(has_more, nanos(usual));
+        let has_more = self.begun - self.replaced < self.setup.requests.div_ceil(nodes as u64);
+        let wait = self.time_to_step(linux, has_more, nanos(usual));
         (wait != NONE_LEFT).then(|| Duration::from_nanos(wait))
     }
 
-    pub(super) fn draw_step(&mut self) -> Drawn {
-        let setup = std::sync::Arc::clone(&self.setup);
-        let step = self.begin_step();
-        self.steps.mix.begin_step();
-        if self.reseed(step) {
-            self.outside.owed += OWN_EVENT;
+    pub fn draw_step(&mut self, linux: &mut Control<'_>) -> Drawn {
+        let setup = Arc::clone(&self.setup);
+        let step = self.begin_step(linux);
+        self.mix.begin_step();
+        if self.reseed(linux, step) {
+            linux.outside().owed += OWN_EVENT;
         }
         let id = (step + 1) * IDS_PER_STEP.max(setup.processes.len() as u64) + u64::from(setup.me.0);
         let draws = setup.draws().map(|(name, bound)| {
-            let drawn = self.steps.mix.draw(name, *bound, &mut self.entropy);
-            (name.clone(), self.draw(drawn, *bound))
+            let drawn = self.mix.draw(name, *bound, linux.entropy());
+            (name.clone(), draw(linux, drawn, *bound))
         });
         Drawn { step, id, draws: draws.collect() }
     }
 
-    fn time_to_step(&mut self, has_more: bool, usual: u64) -> u64 {
+    fn time_to_step(&mut self, linux: &mut Control<'_>, has_more: bool, usual: u64) -> u64 {
         // The step that another process has just taken stays open for its description.
-        let ends_step = self.steps.undescribed.is_none();
-        self.outside.ask_steps(|steps| {
+        let ends_step = self.undescribed.is_none();
+        linux.outside().ask_steps(|steps| {
             let Some(steps) = steps else { return if has_more { usual } else { NONE_LEFT } };
             if ends_step {
                 steps.end();
@@ -138,32 +139,27 @@ impl Os {
         })
     }
 
-    fn begin_step(&mut self) -> u64 {
+    fn begin_step(&mut self, linux: &mut Control<'_>) -> u64 {
         // A real host keeps no steps, so there the ids begin again after a crash.
-        let own = self.steps.begun;
-        self.steps.begun += 1;
-        self.outside.ask_steps(|steps| steps.map_or(own, |steps| steps.begin()))
-    }
-
-    pub(super) fn draw(&mut self, drawn: u64, bound: u64) -> u64 {
-        self.outside.ask_steps(|steps| steps.map_or(drawn, |steps| steps.draw(drawn, bound)))
+        let own = self.begun;
+        self.begun += 1;
+        linux.outside().ask_steps(|steps| steps.map_or(own, |steps| steps.begin()))
     }
 
     /// Returns whether the step has a seed of its own.
-    fn reseed(&mut self, id: u64) -> bool {
-        let seed =
-            self.outside.ask_steps(|steps| steps.and_then(|steps| steps.reseed(id)).map_or(NO_SEED, |seed| seed | 1));
+    fn reseed(&mut self, linux: &mut Control<'_>, id: u64) -> bool {
+        let seed = linux
+            .outside()
+            .ask_steps(|steps| steps.and_then(|steps| steps.reseed(id)).map_or(NO_SEED, |seed| seed | 1));
         if seed == NO_SEED {
             return false;
         }
-        let mut seeds = Random(seed);
-        self.outside.random = Random(seeds.bits());
-        self.entropy = Random(seeds.bits());
-        self.steps.label = Some(seeds.bits());
-        self.preemption.begin_step(Random(seeds.bits()));
-        self.quirks.random = Random(seeds.bits());
-        self.threads.draw_priorities(Random(seeds.bits()));
-        self.pauses.random = Random(seeds.bits());
+        self.label = Some(linux.reseed(seed));
         true
     }
+}
+
+/// Lets the host record a number of the current step, or replace it with a listed one.
+pub(super) fn draw(linux: &mut Control<'_>, drawn: u64, bound: u64) -> u64 {
+    linux.outside().ask_steps(|steps| steps.map_or(drawn, |steps| steps.draw(drawn, bound)))
 }

@@ -1,0 +1,346 @@
+//! Runs the commands `step`, `finally` and `health` as init would run a job, and reports their facts.
+//!
+//! A node has one job at a time. Its processes are unrelated to the node's own program, and end with its shell.
+//! A server that takes steps keeps a bookmark, so that it goes on with the same step after a crash.
+
+use super::health::{self, Checks};
+use super::replies::{Refusal, Replies};
+use super::steps::Drawn;
+use super::test_template::Scripts;
+use super::{Context, facts, missing_programs, quotes};
+use crate::linux::{End, Exit, Flow, Handle, Transfer};
+use crate::setup::Command;
+use contract::history::{COMPLETE, INVOKE, Outcome};
+use contract::plan::RoleKind;
+use contract::program::{FIRST_STEP_ID, Main};
+use contract::{Duration, Fact, Time, Value};
+use scenario::application::traceback::{error_lines, error_shape};
+use scenario::template::fill_step;
+use scenario::{CHECKED, Report};
+use std::collections::BTreeMap;
+
+/// Most servers listen after this time, so that the first attempt is not wasted.
+const FIRST_PAUSE: Duration = Duration::from_millis(100);
+/// The pause before a later step is one of these, in milliseconds.
+const PAUSES: [u64; 4] = [1, 50, 150, 300];
+/// The waits after failed attempts, in milliseconds. The last one repeats.
+const STEP_WAITS: [u64; 5] = [100, 200, 500, 1_000, 2_000];
+
+#[derive(Default)]
+pub(super) struct Jobs {
+    phase: Phase,
+    /// How many steps in a row have found a server unavailable.
+    outages: usize,
+    /// The scripts of a test template run beside each other, and so are no part of `phase`.
+    scripts: Option<Box<Scripts>>,
+}
+
+#[derive(Default)]
+enum Phase {
+    #[default]
+    Idle,
+    /// A new step begins at this time.
+    Pause(Time),
+    Waiting(Job, Time),
+    Running(Job, Attempt),
+}
+
+enum Job {
+    Step { id: u64, command: String, failures: usize },
+    FinalCheck,
+    Health(Checks),
+}
+
+struct Attempt {
+    shell: u32,
+    deadline: Time,
+    exit: Option<Exit>,
+    stdout: Handle,
+    /// What the job has written to its standard output, and to both streams.
+    printed: Vec<u8>,
+    log: Vec<u8>,
+    replies: Replies,
+}
+
+impl Jobs {
+    pub fn is_idle(&self) -> bool {
+        matches!(self.phase, Phase::Idle) && self.scripts.as_ref().is_none_or(|it| it.is_idle())
+    }
+
+    #[inline]
+    pub fn due(&self) -> Option<Time> {
+        match self.phase {
+            Phase::Idle => self.scripts.as_ref()?.due(),
+            Phase::Running(_, Attempt { exit: Some(_), .. }) => Some(Time::ZERO),
+            Phase::Pause(at) | Phase::Waiting(_, at) | Phase::Running(_, Attempt { deadline: at, .. }) => Some(at),
+        }
+    }
+
+    /// Whether the running attempt's replies come over this connection.
+    pub fn follows(&self, flow: &Flow) -> bool {
+        matches!(&self.phase, Phase::Running(_, attempt) if flow.is_outgoing && attempt.replies.follows(flow.ends))
+    }
+
+    /// Keeps the output of a final check or a script, and what an attempt says over TCP.
+    pub fn note_transfer(&mut self, cx: &Context<'_>, transfer: Transfer<'_>) {
+        let process = cx.linux.process();
+        if let (Some(scripts), Transfer::Output { bytes, .. }) = (&mut self.scripts, transfer) {
+            scripts.capture(process.session, bytes, &cx.setup.mask);
+        }
+        let Phase::Running(job, attempt) = &mut self.phase else { return };
+        match transfer {
+            Transfer::Output { handle, bytes } if process.is_auxiliary && matches!(job, Job::FinalCheck) => {
+                attempt.log.extend(bytes);
+                if handle == attempt.stdout {
+                    attempt.printed.extend(bytes);
+                }
+            }
+            Transfer::Sent { flow, bytes } if process.is_auxiliary => {
+                attempt.replies.add_sent(flow.ends, bytes);
+                attempt.replies.has_remote_peer |= flow.peer != cx.setup.me;
+            }
+            Transfer::Received { flow, bytes } if flow.is_outgoing => attempt.replies.add_received(flow.ends, bytes),
+            _ => {}
+        }
+    }
+
+    pub fn note_exit(&mut self, process: u32, exit: Exit) {
+        if let Phase::Running(_, attempt) = &mut self.phase
+            && attempt.shell == process
+        {
+            attempt.exit = Some(exit);
+        } else if let Some(scripts) = &mut self.scripts {
+            scripts.note_exit(process, exit);
+        }
+    }
+}
+
+/// The wait before the next attempt at a step or a health check.
+pub(super) fn wait_after(failures: usize) -> Duration {
+    nth_wait(&STEP_WAITS, failures)
+}
+
+fn nth_wait(waits: &[u64], nth: usize) -> Duration {
+    Duration::from_millis(waits[nth.min(waits.len() - 1)])
+}
+
+impl Jobs {
+    /// Returns the node's own program, if it has one.
+    pub fn boot(&mut self, cx: &mut Context<'_>) -> Option<Command> {
+        let has_program = matches!(cx.application().main, Main::Path | Main::Command(_));
+        if health::is_awaited(cx) {
+            self.schedule_health_check(cx, Some(Checks::default()));
+        } else if cx.application().takes_steps() {
+            self.begin_work(cx);
+        } else if !has_program && cx.setup.kind == RoleKind::Workload {
+            cx.mark(Fact::new("workload.done"));
+        }
+        has_program.then(|| cx.setup.command())
+    }
+
+    /// Lets a node that is healthy take its steps.
+    fn begin_work(&mut self, cx: &mut Context<'_>) {
+        if cx.setup.is_set_up() {
+            return;
+        }
+        if cx.application().step.is_some() {
+            self.resume_steps(cx);
+        } else if cx.application().test_template.is_some() {
+            self.scripts = Some(Scripts::new(cx.now()));
+        }
+    }
+
+    /// `checks` is `None` after the last one.
+    fn schedule_health_check(&mut self, cx: &mut Context<'_>, checks: Option<Checks>) {
+        let Some(checks) = checks else { return self.begin_work(cx) };
+        self.phase = Phase::Waiting(Job::Health(checks), cx.now() + checks.wait(cx));
+    }
+
+    fn end_health_check(&mut self, cx: &mut Context<'_>, checks: Checks, has_passed: bool) {
+        let next = checks.count(cx, has_passed);
+        self.schedule_health_check(cx, next);
+    }
+
+    /// Ends the jobs of a node whose program has ended. Steps and a final check may still run afterwards.
+    pub fn note_end_of_program(&mut self, cx: &mut Context<'_>) {
+        let has_succeeded = matches!(cx.linux.ending(), Some(End::Succeeded));
+        self.phase = match std::mem::take(&mut self.phase) {
+            _ if !has_succeeded => Phase::Idle,
+            Phase::Running(Job::FinalCheck, _) | Phase::Waiting(Job::FinalCheck, _) => Phase::Idle,
+            Phase::Running(Job::Health(_), _) | Phase::Waiting(Job::Health(_), _)
+                if !cx.application().takes_steps() =>
+            {
+                Phase::Idle
+            }
+            Phase::Running(step, _) => Phase::Waiting(step, cx.now() + FIRST_PAUSE),
+            phase => phase,
+        };
+        // That ends all processes of a container.
+        if let Some(scripts) = self.scripts.take().filter(|_| has_succeeded) {
+            self.scripts = Some(scripts.interrupt(cx));
+        }
+    }
+
+    pub fn schedule_final_check(&mut self, cx: &mut Context<'_>) {
+        if let Some(scripts) = &mut self.scripts {
+            scripts.request_check();
+        } else {
+            self.phase = Phase::Waiting(Job::FinalCheck, cx.now());
+        }
+    }
+
+    /// Goes on where the previous incarnation has ended, if there was one.
+    fn resume_steps(&mut self, cx: &mut Context<'_>) {
+        let bookmark = cx.linux.outside().ask_machine_for_list(|machine| machine.bookmark().to_vec());
+        let [begun, replaced, ref open @ ..] = bookmark[..] else { return self.schedule_step(cx, FIRST_PAUSE) };
+        (cx.steps.begun, cx.steps.replaced) = (begun, replaced);
+        let [id, ref numbers @ ..] = *open else { return self.schedule_step(cx, FIRST_PAUSE) };
+        let draws = cx.setup.draws().map(|(name, _)| name.clone()).zip(numbers.iter().copied()).collect();
+        cx.print(format!("stormproof: step {id} will be retried: its node has restarted\n").as_bytes());
+        invoke_step(cx, id);
+        let job = Job::Step { id, command: step_command(cx, id, draws), failures: 0 };
+        self.phase = Phase::Waiting(job, cx.now() + FIRST_PAUSE);
+    }
+
+    fn schedule_step(&mut self, cx: &mut Context<'_>, pause: Duration) {
+        match cx.steps.wait_for_step(&mut cx.linux, pause) {
+            // A listed step that is late still gets an event of its own.
+            Some(wait) => self.phase = Phase::Pause(cx.now() + wait.max(nth_wait(&PAUSES, 0))),
+            None => cx.mark(Fact::new("workload.done")),
+        }
+    }
+
+    /// Does what is due. If that starts an attempt, the current thread must load the returned command.
+    pub fn advance(&mut self, cx: &mut Context<'_>) -> Option<Command> {
+        let job = match std::mem::take(&mut self.phase) {
+            Phase::Idle => return self.scripts.as_mut()?.advance(cx),
+            Phase::Pause(_) => begin_step_job(cx),
+            Phase::Waiting(job, _) => job,
+            Phase::Running(job, attempt) => {
+                self.end_attempt(cx, job, &attempt);
+                return None;
+            }
+        };
+        let text = match &job {
+            Job::Step { command, .. } => command,
+            Job::FinalCheck => &cx.application().finally.as_ref()?.command,
+            Job::Health(_) if let Some(command) = cx.setup.health() => command,
+            // Without a command, a server is healthy if it stays up.
+            Job::Health(checks) => {
+                self.end_health_check(cx, *checks, true);
+                return None;
+            }
+        };
+        let command = cx.setup.shell_command(text).expect("the scenario's reader has checked the command");
+        let (shell, stdout) = cx.spawn_job();
+        let deadline = cx.now() + cx.application().timeout;
+        let (printed, log, replies) = Default::default();
+        self.phase = Phase::Running(job, Attempt { shell, deadline, exit: None, stdout, printed, log, replies });
+        Some(command)
+    }
+
+    fn end_attempt(&mut self, cx: &mut Context<'_>, job: Job, attempt: &Attempt) {
+        cx.linux.kill(|process| process.is_auxiliary);
+        if cx.output.is_in_line() {
+            cx.print(b"\n");
+        }
+        let failure = match attempt.exit {
+            Some(Exit::Code(0)) => None,
+            Some(exit) if cx.missing.explains(exit, true) => return missing_programs::fail(cx, true),
+            Some(exit) => Some(exit.to_string()),
+            None => Some(format!("killed after its `timeout` of {:?}", cx.application().timeout)),
+        };
+        match (job, failure) {
+            (Job::FinalCheck, failure) => {
+                // A check may well expect a rejection, but it has learnt nothing from a server that is unavailable.
+                let outage =
+                    || attempt.replies.refusal(&cx.setup.mask).filter(|it| it.is_outage).map(|it| it.to_string());
+                let failure = failure.or_else(outage);
+                report_final_check(cx, attempt, failure);
+            }
+            (Job::Health(checks), failure) => self.end_health_check(cx, checks, failure.is_none()),
+            (Job::Step { id, command, .. }, None) => {
+                let refusal =
+                    attempt.replies.refusal(&cx.setup.mask).or_else(|| attempt.replies.hidden_refusal(&command));
+                self.complete_step(cx, id, refusal.as_ref());
+            }
+            (Job::Step { id, command, failures }, Some(status)) => {
+                cx.print(format!("stormproof: step {id} will be retried: {status}\n").as_bytes());
+                let at = cx.now() + wait_after(failures);
+                self.phase = Phase::Waiting(Job::Step { id, command, failures: failures + 1 }, at);
+            }
+        }
+    }
+
+    /// A refused step may have taken effect, and its command would not send it again. So it is not retried.
+    fn complete_step(&mut self, cx: &mut Context<'_>, id: u64, refusal: Option<&Refusal>) {
+        let is_outage = refusal.is_some_and(|it| it.is_outage);
+        cx.steps.replaced += u64::from(is_outage);
+        keep_place(cx, &[]);
+        if let Some(refusal) = refusal {
+            cx.print(format!("stormproof: step {id} is not acknowledged: {refusal}\n").as_bytes());
+        } else if cx.application().acknowledges {
+            cx.mark(Fact::new("delivery.acked").with("message", id.to_string()));
+        }
+        cx.report(Report::StepEnded { refusal: refusal.map(Refusal::to_string) });
+        let outcome = if refusal.is_some() { Outcome::Unknown } else { Outcome::Ok };
+        let completed = Fact::new(COMPLETE).with("id", id).with("outcome", outcome.word());
+        cx.mark(completed.with("output", Value::List(Vec::new())));
+        let mut pause = nth_wait(&PAUSES, cx.linux.entropy().below(PAUSES.len()));
+        // A new step takes its place, so that a server that never comes back stalls the run.
+        if is_outage {
+            pause = wait_after(self.outages);
+            self.outages += 1;
+        } else {
+            self.outages = 0;
+        }
+        self.schedule_step(cx, pause);
+    }
+}
+
+/// `open` has the id and the draws of a step that has yet to succeed.
+fn keep_place(cx: &mut Context<'_>, open: &[u64]) {
+    if cx.setup.kind == RoleKind::System {
+        let numbers = [&[cx.steps.begun, cx.steps.replaced], open].concat();
+        cx.linux.outside().tell_machine(|machine| machine.set_bookmark(&numbers));
+    }
+}
+
+fn begin_step_job(cx: &mut Context<'_>) -> Job {
+    let Drawn { step, id, draws } = cx.steps.draw_step(&mut cx.linux);
+    let id = FIRST_STEP_ID + id;
+    keep_place(cx, &Vec::from_iter([id].into_iter().chain(draws.values().copied())));
+    let command = step_command(cx, id, draws);
+    let shown = cx.setup.mask.applied_to(command.clone());
+    cx.linux.outside().describe_step(step, &Vec::from_iter(shown.split_whitespace()).join(" "));
+    invoke_step(cx, id);
+    cx.mark(Fact::new("delivery.sent").with("message", id.to_string()));
+    Job::Step { id, command, failures: 0 }
+}
+
+fn step_command(cx: &Context<'_>, id: u64, mut draws: BTreeMap<String, u64>) -> String {
+    draws.insert("id".to_owned(), id);
+    let text = cx.application().step.as_ref().expect("only `step` schedules steps");
+    fill_step(text, Some(&draws)).expect("the scenario's reader has checked the command")
+}
+
+fn invoke_step(cx: &mut Context<'_>, id: u64) {
+    cx.mark(Fact::new(INVOKE).with("id", id).with("action", "step").with("input", id));
+}
+
+fn report_final_check(cx: &mut Context<'_>, attempt: &Attempt, failure: Option<String>) {
+    let fact = if let Some(status) = failure {
+        let log = quotes::masked(&cx.setup.mask, &attempt.log);
+        let why = [vec![status.clone()], error_lines(&log)].concat().join("; ");
+        Fact::new(CHECKED)
+            .with("why", why)
+            .with("shape", quotes::shape(&cx.setup.mask, &attempt.log, error_shape).unwrap_or(status))
+    } else {
+        let printed = String::from_utf8_lossy(&attempt.printed);
+        let lines = printed.trim_prefix('\u{feff}').lines().map(str::trim);
+        let lines = lines.filter(|line| !line.is_empty() && !facts::is_sdk_greeting(line));
+        let fact = Fact::new(CHECKED).with("lines", Value::List(lines.map(Value::from).collect()));
+        if attempt.replies.has_remote_peer { fact.with("remote", true) } else { fact }
+    };
+    cx.mark(fact);
+}
