@@ -161,7 +161,7 @@ fn failures(text: &str) -> BTreeMap<String, String> {
     let registry = Registry::of(roles(), []);
     let scenario = Scenario::parse("till.toml", text, &registry).unwrap();
     let verdicts = (0..100).map(|seed| scenario.run(&registry, seed, scenario::run::Keep::LITTLE).unwrap().verdict);
-    verdicts.rev().filter_map(|verdict| Some((verdict.signature?, verdict.facts.join("\n")))).collect()
+    verdicts.rev().filter_map(|verdict| Some((verdict.signature()?, verdict.lines().join("\n")))).collect()
 }
 
 fn signatures(text: &str) -> Vec<String> {
@@ -199,7 +199,9 @@ fn ids_differ_between_workloads_processes_and_incarnations() {
     let scenario = Scenario::parse("till.toml", &restarts, &registry).unwrap();
     let mut later = 0;
     for seed in 0..10 {
-        let ended = scenario.engine(&scenario.draw(seed, 1, false).unwrap(), &registry).recording().run();
+        let ended =
+            scenario::run::conclude(scenario.engine(&scenario.draw(seed, 1, false).unwrap(), &registry).recording())
+                .ended();
         let sent = Vec::from_iter(ended.history.iter().filter(|seen| seen.mark.kind == "delivery.sent"));
         let ids = std::collections::BTreeSet::from_iter(sent.iter().map(|seen| seen.mark.number("message")));
         assert_eq!(ids.len(), sent.len(), "seed {seed}");
@@ -224,7 +226,8 @@ fn a_setting_takes_text_and_a_fact_a_signed_number() {
     let file = text(&["payer"], r#"currency = "1..5 \"€\"""#, "");
     let scenario = Scenario::parse("till.toml", &file, &registry).unwrap();
     let scenario = Scenario::parse("till.toml", &scenario.text(), &registry).unwrap();
-    let ended = scenario.engine(&scenario.draw(0, 1, false).unwrap(), &registry).recording().run();
+    let ended =
+        scenario::run::conclude(scenario.engine(&scenario.draw(0, 1, false).unwrap(), &registry).recording()).ended();
     let fact = &ended.history.iter().find(|seen| seen.mark.kind == "till.paid").unwrap().mark;
     let json = serde_json::to_vec(fact).unwrap();
     for fact in [fact.clone(), serde_json::from_slice(&json).unwrap(), oracles::parse_fact(&json).unwrap()] {

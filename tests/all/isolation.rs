@@ -178,7 +178,7 @@ fn a_run_is_the_same_whatever_ran_before_it_and_beside_it() {
     assert_eq!(differences(plain, &mixed), Vec::<String>::new());
     let alone = by_number(verdicts(&scenarios, &registry, &order));
     assert_eq!(differences(plain, &alone), Vec::<String>::new());
-    let ended = |exit: Exit| plain.iter().filter(|outcome| outcome.verdict.exit == exit).count();
+    let ended = |exit: Exit| plain.iter().filter(|outcome| outcome.verdict.exit() == exit).count();
     let (panicked, violated) = (ended(Exit::Panicked), ended(Exit::Violated));
     assert!(panicked >= 2 && violated > 0, "{panicked} runs panicked and {violated} were violated in between");
 }

@@ -60,13 +60,13 @@ fn each_baseline_fails_by_its_oracle_and_passes_without_its_defect() {
         let scenario = Scenario::parse(path.to_str().unwrap(), &text, &registry).unwrap();
         let seed = scenario.seed.unwrap();
         let verdict = scenario.run(&registry, seed, Keep::LITTLE).unwrap().verdict;
-        assert_eq!(verdict.oracle.as_deref(), Some(defect.oracle), "{}: {:?}", defect.id, verdict.signature);
+        assert_eq!(verdict.oracle(), Some(defect.oracle), "{}: {:?}", defect.id, verdict.signature());
         assert!(verdict.events < 100, "{} is small: {} events", defect.id, verdict.events);
         let lines: Vec<&str> =
             text.lines().filter(|line| !line.starts_with("defect") && !line.starts_with("caught_by")).collect();
         let control = Scenario::parse(path.to_str().unwrap(), &lines.join("\n"), &registry).unwrap();
         let verdict = control.run(&registry, seed, Keep::LITTLE).unwrap().verdict;
-        assert!(!verdict.failed(), "{} fails without its defect: {:?}", defect.id, verdict.signature);
+        assert!(!verdict.failed(), "{} fails without its defect: {:?}", defect.id, verdict.signature());
     }
     assert!(seen >= 5, "the folder of reproductions was not found");
 }

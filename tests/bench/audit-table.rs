@@ -41,7 +41,7 @@ fn main() -> Result<(), String> {
         let mut table = Table::default();
         for seed in first..first + runs {
             let drawn = scenario.draw(seed, 0, false).map_err(|error| format!("{error:?}"))?;
-            let run = scenario.engine(&drawn, &registry).recording().run();
+            let run = scenario::run::conclude(scenario.engine(&drawn, &registry).recording()).ended();
             table.add(run.history.iter().filter_map(|seen| Fact::read(&seen.mark)?.ok()));
         }
         println!("\n{runs} runs of {SCENARIO} {faults} faults, from seed {first}");

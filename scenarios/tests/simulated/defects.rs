@@ -38,7 +38,7 @@ fn every_planted_defect_is_caught_by_its_oracle() {
 fn is_caught(defect: &DefectInfo, seed: u64, registry: &Registry) -> bool {
     let scenario = Scenario::load(root().join(defect.scenario).to_str().unwrap(), registry).unwrap();
     let verdict = scenario.run(registry, seed, Keep::LITTLE).unwrap().verdict;
-    verdict.failed() && verdict.oracle.as_deref() == Some(defect.oracle)
+    verdict.failed() && verdict.oracle() == Some(defect.oracle)
 }
 
 /// The first seed that shows the defect. The command fails if there is none, or if another oracle catches it.

@@ -47,7 +47,7 @@ fn a_node_that_needs_space_to_start_is_found_shrunk_and_explained() {
 fn a_full_disk_does_not_hide_that_the_operator_is_stuck() {
     let actions = "operator = [{ action = 'reconfigure', at = '1s', lasts = '1ms', set = { warm_up = '900s' } },
                                { action = 'fill_disk', at = '9s' }]";
-    assert_eq!(Run::of(&format!("{BASE}{actions}")).verdict.exit, Exit::NotConverged);
+    assert_eq!(Run::of(&format!("{BASE}{actions}")).verdict.exit(), Exit::NotConverged);
 }
 
 #[test]
@@ -95,7 +95,7 @@ fn a_node_from_another_backup_is_rejected_unless_the_rule_is_bypassed() {
 fn nodes_outside_a_restore_do_not_vouch_for_a_wrong_backup() {
     let action = "operator = [{ action = 'mixed_restore', target = ['store-0', 'store-1'], at = '2s' }]";
     let run = Run::of(&(BASE.replace("store = 2", "store = 5") + action));
-    assert_eq!((run.verdict.exit, run.rejections()), (Exit::Passed, vec!["OtherBackup"]));
+    assert_eq!((run.verdict.exit(), run.rejections()), (Exit::Passed, vec!["OtherBackup"]));
 }
 
 #[test]

@@ -56,13 +56,16 @@ struct Run {
 impl Run {
     fn of(text: &str) -> Run {
         let scenario = parse(text);
-        let ended = scenario.checked_engine(&registry(), &scenario.draw(1, 0, false).unwrap()).recording().run();
+        let ended = scenario::run::conclude(
+            scenario.checked_engine(&registry(), &scenario.draw(1, 0, false).unwrap()).recording(),
+        )
+        .ended();
         Run { facts: ended.history.clone(), verdict: scenario.finish(1, ended).verdict }
     }
 
     fn passing(rest: &str) -> Run {
         let run = Run::of(&format!("{BASE}{rest}"));
-        assert_eq!(run.verdict.exit, Exit::Passed, "{:?}", run.verdict.facts);
+        assert_eq!(run.verdict.exit(), Exit::Passed, "{:?}", run.verdict.lines());
         run
     }
 
@@ -133,7 +136,7 @@ fn a_setting_stays_unless_it_is_refused() {
 fn a_node_that_never_becomes_ready_fails_the_run() {
     let action = r#"operator = [{ action = "reconfigure", at = "5s", set = { warm_up = "900s" } }]"#;
     let verdict = Run::of(&format!("{BASE}{action}")).verdict;
-    assert_eq!((verdict.exit, &*verdict.facts[0]), (Exit::NotConverged, "operator waits: until store-0 is ready"));
+    assert_eq!((verdict.exit(), &*verdict.lines()[0]), (Exit::NotConverged, "operator waits: until store-0 is ready"));
 }
 
 #[test]
@@ -148,7 +151,7 @@ fn a_run_is_the_same_when_it_is_stepped_or_written_out() {
     for seed in 0..60 {
         let drawn = scenario.draw(seed, 0, false).unwrap();
         let verdict = scenario.run_drawn(&registry, &drawn).verdict;
-        assert!(!verdict.failed() || verdict.facts[0].contains("the cache is too large"), "{:?}", verdict.facts);
+        assert!(!verdict.failed() || verdict.lines()[0].contains("the cache is too large"), "{:?}", verdict.lines());
         let written = parse(&shrink::explicit(&scenario, &drawn).text());
         let mut engine = written.checked_engine(&registry, &written.draw(seed, 0, false).unwrap());
         while !matches!(engine.phase(), Phase::Over(_)) {
@@ -203,14 +206,14 @@ fn an_oversized_message_fails_the_run_whichever_oracles_are_named() {
     for (size, host) in [("1MiB", ""), ("2KiB", r#"host = { message_bytes = "2KiB" }"#)] {
         let base = BASE.replace(r#""writer""#, &format!(r#""writer", size = "{size}""#));
         let verdict = Run::of(&format!("{base}{host}\nexpect = {{ oracles = \"convergence\" }}")).verdict;
-        assert_eq!(verdict.signature.unwrap(), "limits/SIZE: a message of store.put/1 is too large");
+        assert_eq!(verdict.signature().unwrap(), "limits/SIZE: a message of store.put/1 is too large");
     }
 }
 
 #[test]
 fn so_does_a_halt_for_an_oversized_log_entry() {
     let verdict = Run::of(&format!("{BASE}knobs.store.entry = \"1MiB\"")).verdict;
-    assert_eq!(verdict.signature.unwrap(), "limits/SIZE: an entry is too long for the log");
+    assert_eq!(verdict.signature().unwrap(), "limits/SIZE: an entry is too long for the log");
 }
 
 #[test]

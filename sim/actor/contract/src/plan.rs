@@ -207,7 +207,19 @@ pub struct Population<'a> {
     pub knobs: Knobs,
 }
 
+impl ProcessPlan {
+    /// Whether it runs on the simulated Linux, as a hosted function or an executable.
+    pub fn is_program(&self) -> bool {
+        self.blueprint.initial_files().is_some()
+    }
+}
+
 impl Plan {
+    /// Whether any process runs on the simulated Linux.
+    pub fn has_programs(&self) -> bool {
+        self.processes.iter().any(ProcessPlan::is_program)
+    }
+
     /// Builds every process. Nodes and processes are numbered in the order of `populations`.
     pub fn build(populations: &[Population<'_>], defects: &BTreeSet<String>, requests: u64) -> Result<Plan, PlanError> {
         Plan::with_programs(populations, defects, requests, BTreeMap::new())

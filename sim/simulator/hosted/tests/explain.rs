@@ -84,8 +84,8 @@ fn count() {
 fn check(sim: &Sim, invariant: &str, bug: Bug, function: &str) -> String {
     let (registry, scenario) = parse(sim);
     let fails = |seed: &u64| {
-        let ended = scenario.checked_engine(&registry, &drawn(&scenario, *seed)).run();
-        scenario.finish(*seed, ended).verdict.signature.is_some_and(|it| it.starts_with(invariant))
+        let ended = scenario::run::conclude(scenario.checked_engine(&registry, &drawn(&scenario, *seed))).ended();
+        scenario.finish(*seed, ended).verdict.signature().is_some_and(|it| it.starts_with(invariant))
     };
     let seed = LazyCell::new(|| (0..200).find(fails).expect("the bug is found"));
     let tracee = tracee(&scenario, &registry, || *seed);

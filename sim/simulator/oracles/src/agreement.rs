@@ -6,6 +6,7 @@
 //! "Raft", 2014, figure 3, State Machine Safety). Checking a fact takes time logarithmic in the number of entries.
 
 use component::Oracle;
+use component::oracle::name_of;
 use component::oracle::{Promises, Violation};
 use contract::{Observed, ProcessId, Value};
 use std::collections::BTreeMap;
@@ -66,8 +67,11 @@ impl Oracle for Agreement {
         let same = first.replica == seen.process;
         let shape = if same { "replica changed a committed entry" } else { "two entries committed at one index" };
         let facts = format!(
-            "index {index} of {log} was committed as {} by process {} and as {name} by process {} at {}",
-            first.name, first.replica.0, seen.process.0, seen.at
+            "index {index} of {log} was committed as {} by {} and as {name} by {} at {}",
+            first.name,
+            name_of(first.replica),
+            name_of(seen.process),
+            seen.at
         );
         Err(Self::broken("Q1", shape, facts).about("index", index).seen_in(&[first.event]))
     }

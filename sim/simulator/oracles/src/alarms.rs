@@ -13,6 +13,7 @@
 //! The oracle reports at the end of a run. A defect that also loses data is then reported as that loss.
 
 use component::meaning::meaning_by_name;
+use component::oracle::name_of;
 use component::oracle::{DynOracle, OracleKind, Violation};
 use contract::fact::Meaning;
 use contract::{Fact, Observed, Time};
@@ -103,7 +104,7 @@ impl Alarms {
         } else if needed == Harm::Disturbs {
             self.warning.get_or_insert_with(|| format!("{kind} {complaint}"));
         } else if self.violation.is_none() {
-            let facts = format!("at {}, process {} {complaint}: {}", seen.at, seen.process.0, seen.mark);
+            let facts = format!("at {}, {} {complaint}: {}", seen.at, name_of(seen.process), seen.mark);
             let violation = Violation::new(Self::NAME, "CAUSE", format!("{kind} has no cause"));
             self.violation = Some(violation.because(facts).seen_in(&[seen.event]));
         }

@@ -1,6 +1,7 @@
 //! The invariants that a program states itself, with an Antithesis SDK or as plain facts.
 
 use component::Oracle;
+use component::oracle::name_of;
 use component::oracle::{OracleKind, Violation};
 use contract::{Observed, Value};
 
@@ -34,7 +35,7 @@ impl Oracle for Assertions {
         let Assertion::Always { message, condition: false } = fact else { return Ok(()) };
         let place = seen.mark.text("place").map_or_default(|place| format!(" at {place}"));
         let details = seen.mark.text("details").map_or_default(|details| format!(": {details}"));
-        let facts = format!("the assertion {message:?} of process {} is false{place}{details}", seen.process.0);
+        let facts = format!("the assertion {message:?} of {} is false{place}{details}", name_of(seen.process));
         let violation = Self::broken("ALWAYS", &without_ids(seen.mark.text("shape").unwrap_or(&message)), facts);
         Err(violation.about("id", Value::from_iter(ids_in(&message).chain(ids_in(&details)))))
     }

@@ -10,6 +10,7 @@
 //! gauge; the end of a process, linear in the number of gauges.
 
 use component::Oracle;
+use component::oracle::name_of;
 use component::oracle::{Promises, Violation};
 use contract::{Observed, ProcessId};
 use std::collections::BTreeMap;
@@ -58,7 +59,7 @@ impl BoundedGrowth {
         let limit = self.limits.get(name)?;
         let bound = select(limit)?;
         let (process, gauge) = self.gauges.get(name)?.iter().find(|(_, gauge)| gauge.value > bound)?;
-        let description = format!("{name} is {} in process {}", gauge.value, process.0);
+        let description = format!("{name} is {} in {}", gauge.value, name_of(*process));
         Some(Excess { description, bound, events: [limit.event, gauge.event] })
     }
 

@@ -9,6 +9,7 @@
 //! storage checker of TigerBeetle's simulator. Checking a fact takes time logarithmic in the number of facts.
 
 use component::Oracle;
+use component::oracle::name_of;
 use component::oracle::{Promises, Violation};
 use contract::{Observed, ProcessId, Value};
 use std::collections::BTreeMap;
@@ -63,8 +64,9 @@ impl Oracle for Fold {
             && !loaded
         {
             let facts = format!(
-                "process {} had applied LSN {before} to {machine} and stated LSN {lsn} at {} without loading a state",
-                seen.process.0, seen.at
+                "{} had applied LSN {before} to {machine} and stated LSN {lsn} at {} without loading a state",
+                name_of(seen.process),
+                seen.at
             );
             return Err(Self::broken("R1", "state went back", facts).about("lsn", before).seen_in(&[event]));
         }
@@ -86,8 +88,12 @@ impl Oracle for Fold {
             (false, false) => "replicas have different states",
         };
         let facts = format!(
-            "{machine} at LSN {lsn} is {} to process {} (incarnation {}) and {digest} to process {} (incarnation {})",
-            first.digest, first.by.0, first.incarnation, seen.process.0, seen.incarnation
+            "{machine} at LSN {lsn} is {} to {} (incarnation {}) and {digest} to {} (incarnation {})",
+            first.digest,
+            name_of(first.by),
+            first.incarnation,
+            name_of(seen.process),
+            seen.incarnation
         );
         Err(Self::broken("R1", shape, facts).about("lsn", lsn).seen_in(&[first.event]))
     }

@@ -7,6 +7,7 @@
 //! and controller epochs promise the same. Checking a fact takes time logarithmic in the number of epochs.
 
 use component::Oracle;
+use component::oracle::name_of;
 use component::oracle::{Promises, Violation};
 use contract::{Observed, ProcessId};
 use std::collections::BTreeMap;
@@ -35,8 +36,10 @@ impl Oracle for Leadership {
         let same = first == seen.process;
         let shape = if same { "leader elected twice in one epoch" } else { "two leaders in one epoch" };
         let facts = format!(
-            "epoch {epoch} of {group} was won by process {} and by process {} at {}",
-            first.0, seen.process.0, seen.at
+            "epoch {epoch} of {group} was won by {} and by {} at {}",
+            name_of(first),
+            name_of(seen.process),
+            seen.at
         );
         Err(Self::broken("Q2", shape, facts).about("epoch", epoch).seen_in(&[event]))
     }

@@ -54,6 +54,7 @@ pub use component::family::{Outline, OutlineLine};
 pub use component::memo::memoizing;
 pub use component::operator::{RESTORED, restore_record};
 pub use component::oracle::{DynOracle, OracleKind, Promise, Promises, Report, Violation};
+pub use component::oracle::{ProcessName, ProcessNames, with_names};
 pub use edn::write_edn;
 pub use import::assertion::{REPORTED_ONCE, parse_sdk_record};
 pub use import::jepsen::read_edn;

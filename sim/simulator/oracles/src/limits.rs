@@ -3,7 +3,9 @@
 
 use component::Oracle;
 use component::oracle::Violation;
+use component::oracle::name_of;
 use contract::Observed;
+use contract::ProcessId;
 use log::Failure;
 
 component::facts! {
@@ -27,15 +29,16 @@ impl Oracle for Limits {
     const INVARIANTS: &'static [&'static str] = &["SIZE", Violation::MARKS];
 
     fn see(&mut self, fact: Fact, seen: &Observed) -> Result<(), Violation> {
-        let process = seen.process.0;
+        let process = || name_of(seen.process);
         match fact {
             Fact::Unsendable { to, why } => {
                 let protocol = why.split(':').next().unwrap_or_default();
-                let facts = format!("a message from process {process} to process {to} was dropped: {why}");
+                let (from, to) = (process(), name_of(ProcessId(to as u32)));
+                let facts = format!("a message from {from} to {to} was dropped: {why}");
                 Err(Self::broken("SIZE", &format!("a message of {protocol} is too large"), facts))
             }
             Fact::Exit {} => match seen.mark.text("why").filter(|why| why.contains(Failure::TOO_LONG)) {
-                Some(why) => Err(Self::broken("SIZE", Failure::TOO_LONG, format!("process {process} halted: {why}"))),
+                Some(why) => Err(Self::broken("SIZE", Failure::TOO_LONG, format!("{} halted: {why}", process()))),
                 None => Ok(()),
             },
         }

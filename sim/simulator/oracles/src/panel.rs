@@ -88,6 +88,11 @@ impl Panel {
         named.filter_map(|(name, sentence)| Some((name, sentence?))).collect()
     }
 
+    /// What names the wait of each oracle in [`Panel::pending`]: see [`DynOracle::first_wait`].
+    pub fn first_waits(&self) -> impl Iterator<Item = String> {
+        self.oracles.iter().filter_map(|oracle| oracle.first_wait())
+    }
+
     /// The subject of what the first oracle in [`Panel::pending`] waits for, if it names one.
     pub fn awaited(&self) -> Option<(&'static str, Value)> {
         self.oracles.iter().find(|oracle| oracle.pending().is_some())?.awaited()

@@ -3,7 +3,7 @@
 use crate::agreement::Agreement;
 use crate::bounded_growth::BoundedGrowth;
 use crate::causal::Causal;
-use crate::convergence::Announced;
+use crate::convergence::Convergence;
 use crate::counter::Counter;
 use crate::cycles::levels;
 use crate::delivery::order::DeliveryOrder;
@@ -48,7 +48,7 @@ pub fn all() -> Vec<OracleKind> {
         oracle::<MutualExclusion>(),
         oracle::<BoundedGrowth>(),
         oracle::<Supervision>(),
-        oracle::<Announced>(),
+        oracle::<Convergence>(),
         crate::alarms::kind(),
     ]
 }

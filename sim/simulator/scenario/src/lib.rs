@@ -8,11 +8,12 @@
 //! | [`image`] | unpacks the container images that the file names |
 //! | [`draw`] | the decisions of one seed, [`Drawn`]: plan, knobs, faults and liveness checks |
 //! | `preparation` | the set-up commands that fill disks before a run |
-//! | [`engine`] | steps the world through the phases of a run |
+//! | [`engine`] | steps the world through the phases of one run |
+//! | `application` | ends those phases for executables, and checks what their commands print |
 //! | `operator` | carries out the scenario's actions |
 //! | [`judge`] | passes facts to the oracles, and counts what they have tested |
-//! | [`verdict`] | how a run ended, as a [`Verdict`], as JSON and as a replay token |
-//! | [`run`] | all of that in one call, and the further runs that explain a result |
+//! | [`verdict`] | the [`Finding`]s of a run, and its [`Verdict`], also as JSON and as a replay token |
+//! | [`run`] | all of that in one call, and the further runs that decide or explain a result |
 //!
 //! All stages use `failure` (exit codes, blame, panics and places in the code) and `programs` (what a run shares with hosted
 //! programs and executables). Their modules that other crates need are re-exported here.
@@ -52,7 +53,7 @@ pub use failure::undecided::how_to_decide;
 pub use failure::{exit, foreign, panics, places};
 pub use file::mask::Mask;
 pub use file::model::{FaultEntry, NodeGroup, check_checkpoint_setting, checkpoint_store};
-pub use file::{Scenario, diagnostic, schema, stamp};
+pub use file::{Scenario, ScenarioKind, diagnostic, schema, stamp};
 pub use judge::tested::Tested;
 pub use judge::{CHECKED, Judge, work};
 pub use preparation::cache::fuzz_setup_cache;
@@ -72,4 +73,5 @@ pub use registry::{DefectInfo, Extra, Registry};
 pub use run::Finished;
 pub use run::rehearsal::Rehearsal;
 pub use verdict::disk_needs::DiskNeeds;
+pub use verdict::finding::{Effect, Finding, FindingKind, Outcome};
 pub use verdict::{Points, Verdict, stored_run, token};

@@ -128,11 +128,11 @@ fn ancestors(because: &Causes, ends: &[usize]) -> BTreeSet<usize> {
 /// The events that stated the facts. If the verdict names none, this is the last event of the run after a panic, and
 /// otherwise the last event of each process.
 fn evidence(run: &Run) -> Vec<usize> {
-    let named: Vec<usize> = run.verdict.evidence.iter().filter_map(|number| run.index(*number)).collect();
+    let named: Vec<usize> = run.verdict.evidence().iter().filter_map(|number| run.index(*number)).collect();
     if !named.is_empty() || !run.verdict.failed() {
         return named;
     }
-    if run.verdict.exit == scenario::exit::Exit::Panicked {
+    if run.verdict.exit() == scenario::exit::Exit::Panicked {
         return run.events.len().checked_sub(1).into_iter().collect();
     }
     let mut last = BTreeMap::new();

@@ -1,15 +1,15 @@
 //! The part of a run that a report covers.
 //!
-//! A run may fail in a healed copy, which the engine runs all at once after the run itself has passed. And a stalled run
+//! The verdict may come from a healed copy, or from a second watch, so later passes follow its route. And a stalled run
 //! goes on until its time limit, long after the last thing of interest. Every pass over a run uses this module, so that all
 //! see the same events.
 //!
 //! A pass over executables takes seconds, so the first one records all that a report needs, and usually no other follows.
 
 use contract::Time;
-use scenario::engine::{Alarm, End, Engine, Phase};
+use scenario::engine::{Alarm, End, Engine, Phase, Route};
 use scenario::liveness::Check;
-use scenario::run::Keep;
+use scenario::run::{Keep, conclude};
 use scenario::{Drawn, Registry, Scenario};
 
 /// Maximum number of events recorded per run; of longer runs, the last ones are kept.
@@ -32,8 +32,7 @@ pub(crate) struct Course {
 impl Course {
     /// Covers every event.
     pub fn whole(scenario: &Scenario, registry: &Registry, drawn: &Drawn) -> Course {
-        let mut end = scenario.checked_engine(registry, &quiet(drawn));
-        end.run_out();
+        let end = conclude(scenario.checked_engine(registry, &quiet(drawn)));
         Course { last: end.world().events(), end, is_narrated: false }
     }
 
@@ -45,7 +44,7 @@ impl Course {
         explains: bool,
         alarm: Option<Alarm>,
     ) -> Course {
-        let is_narrated = scenario.has_executables();
+        let is_narrated = scenario.kind.has_executables();
         let mut end = if is_narrated {
             let mut engine = narrating(scenario, registry, drawn).keeping_logs();
             engine.world_mut().keep_notes(1..u64::MAX);
@@ -54,7 +53,7 @@ impl Course {
             scenario.checked_engine(registry, &quiet(drawn))
         };
         (end.explains, end.alarm) = (explains, alarm);
-        end.run_out();
+        let mut end = conclude(end);
         end.alarm = None;
         Course { last: end.world().events(), end, is_narrated }
     }
@@ -71,8 +70,8 @@ impl Course {
         if whole.last <= healed + TAIL {
             return whole;
         }
-        let mut engine = scenario.checked_engine(registry, &quiet(drawn));
-        engine.follow(whole.check(), healed + 1);
+        let mut engine = whole.start(scenario, registry, &quiet(drawn));
+        engine.step_to(healed + 1);
         let awaited = whole.end.judge.panel.pending();
         let has_set_in = |engine: &Engine| engine.judge.panel.pending().first() == awaited.first();
         while !is_over(&engine) && !has_set_in(&engine) && engine.world().events() < healed + ONSET_MAX {
@@ -89,10 +88,21 @@ impl Course {
         copied_at: Option<Time>,
         last: u64,
     ) -> Course {
-        let mut end = scenario.checked_engine(registry, &quiet(drawn));
-        let check = end.checks.iter().find(|check| Some(check.at) == copied_at).cloned();
-        end.follow(check.as_ref(), last + 1);
+        let start = scenario.checked_engine(registry, &quiet(drawn));
+        let check = start.checks.iter().find(|check| Some(check.at) == copied_at).cloned();
+        let route = match check {
+            // Only the whole run shows which watch has decided.
+            None if scenario.kind.has_executables() => conclude(start.clone()).route().clone(),
+            check => Route::to_check(check),
+        };
+        let mut end = start.along(&route);
+        end.step_to(last + 1);
         Course { last, end, is_narrated: false }
+    }
+
+    /// A run that is about to repeat this one.
+    pub fn start(&self, scenario: &Scenario, registry: &Registry, drawn: &Drawn) -> Engine {
+        scenario.checked_engine(registry, drawn).along(self.end.route())
     }
 
     /// Whether `end` still has the notes of the events of interest, so that no further pass is needed for them.
@@ -122,7 +132,7 @@ impl Course {
 
     /// Handles the next event.
     pub fn step(&self, engine: &mut Engine) {
-        engine.follow(self.check(), engine.world().events() + 1);
+        engine.step_to(engine.world().events() + 1);
     }
 
     /// Runs a whole slice of time, unless that could miss the copy or pass the last event.

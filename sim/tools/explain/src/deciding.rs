@@ -103,7 +103,7 @@ impl Prober<'_> {
         while let Some(index) = curve.next(spent < BUDGET / 10 && !self.has_programs).filter(|_| spent < 20 * BUDGET) {
             let middle = curve.points[index].0.midpoint(curve.points[index + 1].0);
             let mut engine = engines[index].clone();
-            engine.follow(self.check, middle);
+            engine.step_to(middle);
             let probe = self.probe(&engine, forks);
             spent += probe.events;
             curve.points.insert(index + 1, (middle, probe.failed));
@@ -116,7 +116,7 @@ impl Prober<'_> {
     fn confirms(&self, start: &Engine, curve: &Curve) -> bool {
         let mut engine = start.clone();
         curve.points[curve.step().map_or(0..=0, |index| index..=index + 1)].iter().all(|&(event, failed)| {
-            engine.follow(self.check, event);
+            engine.step_to(event);
             self.probe(&engine, curve.forks).failed == failed
         })
     }

@@ -267,7 +267,8 @@ impl Run {
 
     /// Whether the verdict points at events. A stall does not.
     pub(crate) fn has_evidence(&self) -> bool {
-        self.verdict.exit == Exit::Panicked || self.verdict.evidence.iter().any(|number| self.index(*number).is_some())
+        self.verdict.exit() == Exit::Panicked
+            || self.verdict.evidence().iter().any(|number| self.index(*number).is_some())
     }
 
     /// Whether a client handled the event with this number.

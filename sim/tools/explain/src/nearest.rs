@@ -72,14 +72,14 @@ pub(crate) fn search(
     let mut events = 0;
     let mut failures: BTreeMap<String, u64> = BTreeMap::new();
     let mut changes = candidates(drawn, run, slice);
-    if scenario.has_executables() {
+    if scenario.kind.has_executables() {
         if run.windows.is_empty() {
             return Err("it fails without any fault".to_owned());
         }
         changes.retain(|change| !matches!(change, Change::Message { .. }));
     }
     for change in changes {
-        if tried > 0 && scenario.has_executables() {
+        if tried > 0 && scenario.kind.has_executables() {
             return Err("executables get one try, and it failed without the likeliest fault too".to_owned());
         }
         if events > EVENTS_MAX {
@@ -89,7 +89,7 @@ pub(crate) fn search(
         tick(tried);
         let Some(changed) = apply(scenario, drawn, run, &change) else { continue };
         let course = Course::first(scenario, registry, &changed, false, alarm.cloned());
-        let verdict = scenario.finish(changed.seed, course.end.clone().run()).verdict;
+        let verdict = scenario.finish(changed.seed, course.end.clone().ended()).verdict;
         if verdict.is_late() {
             return Err("the search was stopped".to_owned());
         }
@@ -101,7 +101,7 @@ pub(crate) fn search(
             }
             return Ok(Nearest { drawn: changed, change, words, course });
         }
-        *failures.entry(verdict.signature.clone().unwrap_or_default()).or_default() += 1;
+        *failures.entry(verdict.signature().unwrap_or_default().to_owned()).or_default() += 1;
     }
     let without = if run.windows.is_empty() {
         "it fails without any fault"
@@ -116,7 +116,7 @@ fn most(failures: &BTreeMap<String, u64>, run: &Run) -> String {
     let all: u64 = failures.values().sum();
     let most = failures.iter().max_by_key(|(_, count)| **count);
     most.map_or("no other run could be built".to_owned(), |(signature, count)| {
-        let same = run.verdict.signature.as_ref() == Some(signature);
+        let same = run.verdict.signature() == Some(signature);
         format!("{count} of {all} fail {}", if same { "in the same way".to_owned() } else { format!("by {signature}") })
     })
 }

@@ -21,8 +21,8 @@ pub fn trace(run: &Run, slice: &Slice) -> Value {
         "otherData": {
             "scenario": run.verdict.scenario,
             "seed": run.verdict.seed.to_string(),
-            "verdict": run.verdict.exit.word(),
-            "signature": run.verdict.signature,
+            "verdict": run.verdict.exit().word(),
+            "signature": run.verdict.signature(),
             "replay": run.verdict.replay(),
         },
         "traceEvents": events,

@@ -21,14 +21,14 @@ pub(crate) fn with_notes(scenario: &Scenario, registry: &Registry, drawn: &Drawn
 pub(crate) fn along(course: &Course, scenario: &Scenario, registry: &Registry, drawn: &Drawn) -> Run {
     let mut outline = oracles::Outline::default();
     let repeated = (!course.has_notes()).then(|| {
-        let mut engine = narrating(scenario, registry, drawn);
+        let mut engine = narrating(scenario, registry, drawn).along(course.end.route());
         while course.continues(&engine) {
             course.advance(&mut engine);
             engine.take_history().iter().for_each(|seen| outline.see(seen));
         }
         engine
     });
-    let ended = course.end.clone().run();
+    let ended = course.end.clone().ended();
     let (engine, last) = repeated.as_ref().map_or((&course.end, course.last), |engine| (engine, u64::MAX));
     if repeated.is_none() {
         ended.history.iter().filter(|seen| seen.event <= last).for_each(|seen| outline.see(seen));

@@ -97,9 +97,13 @@ impl Report {
     /// The end of the explained run, with its logs. For executables, call it before the story is made, which saves a run.
     pub fn ended(&self, scenario: &Scenario, registry: &Registry, drawn: &Drawn) -> Ended {
         let kept = self.kept_course().as_ref().map(|course| course.end.clone());
-        let mut engine = kept.unwrap_or_else(|| scenario.checked_engine(registry, &quiet(drawn)).keeping_logs());
+        let mut engine = kept.unwrap_or_else(|| {
+            let mut start = scenario.checked_engine(registry, &quiet(drawn)).keeping_logs();
+            start.explains = false;
+            scenario::run::conclude(start)
+        });
         engine.explains = false;
-        engine.run()
+        engine.ended()
     }
 
     /// The course of the explained run. The story changes its world, so a second call repeats the run.
@@ -131,12 +135,12 @@ impl Report {
             return self;
         }
         let course = Course::abridged(scenario, registry, drawn);
-        let start = scenario.checked_engine(registry, &quiet(drawn));
+        let start = course.start(scenario, registry, &quiet(drawn));
         self.curve = Curve::along(&course, &start, drawn.seed);
         if let Some((event, ..)) = self.curve.as_ref().and_then(|curve| curve.deciding(&self.failing))
             && self.sites.iter().all(|site| site.event != event)
         {
-            self.sites.extend(sites::of_event(&course, start, &self.failing, event));
+            self.sites.extend(sites::of_event(start, &self.failing, event));
         }
         self
     }
@@ -168,7 +172,7 @@ impl Report {
         } else {
             Vec::new()
         };
-        let oracle = registry.known_oracles().find(|kind| Some(kind.name) == failing.verdict.oracle.as_deref());
+        let oracle = registry.known_oracles().find(|kind| Some(kind.name) == failing.verdict.oracle());
         let title = scenario.title.clone();
         Report {
             title,
@@ -192,20 +196,20 @@ impl Report {
 /// The verdict in one sentence.
 fn sentence(run: &Run, plan: &Plan, blame: Option<Blame>) -> String {
     let verdict = &run.verdict;
-    let oracle = verdict.oracle.as_deref().unwrap_or("the run");
-    let when = run.verdict.evidence.iter().filter_map(|number| run.index(*number)).max();
+    let oracle = verdict.oracle().unwrap_or("the run");
+    let when = run.verdict.evidence().iter().filter_map(|number| run.index(*number)).max();
     let when = when.map_or_default(|index| format!(" at {}", Time(run.events[index].at)));
     let end = Time(verdict.virtual_time);
     if let Some(blame) = blame.filter(|blame| *blame != Blame::Program) {
         return format!("Stopped at {end} by {}.", blame.culprit());
     }
-    match verdict.exit {
+    match verdict.exit() {
         Exit::Violated => {
-            let signature = verdict.signature.as_deref().and_then(|signature| signature.split_once(": "));
-            let (invariant, shape) = signature.unwrap_or((oracle, "an invariant was broken"));
+            let shape = verdict.failure().and_then(|it| it.shape.as_deref()).unwrap_or("an invariant was broken");
+            let invariant = verdict.invariant().map_or_else(|| oracle.to_owned(), |id| format!("{oracle}/{id}"));
             format!("Violated{when}: {shape} ({invariant}).")
         }
-        Exit::NotConverged if verdict.oracle.is_none() => format!("Not converged: the run was stopped at {end}."),
+        Exit::NotConverged if verdict.oracle().is_none() => format!("Not converged: the run was stopped at {end}."),
         Exit::NotConverged => {
             format!("Not converged: the healed system still had work to do at {end}; {oracle} waits.")
         }

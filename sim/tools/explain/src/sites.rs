@@ -46,9 +46,8 @@ pub(crate) fn of_evidence(
     if !run.has_evidence() {
         return Vec::new();
     }
-    let course = LazyCell::new(|| Course::whole(scenario, registry, drawn));
     let executables = scenario.nodes_where(|group, _| group.executable().is_some());
-    let start = scenario.checked_engine(registry, &quiet(drawn));
+    let start = LazyCell::new(|| Course::whole(scenario, registry, drawn).start(scenario, registry, &quiet(drawn)));
     let mut evidence = slice.evidence.clone();
     evidence.sort_unstable_by(|a, b| b.cmp(a));
     let mut places = Symbols::default();
@@ -62,7 +61,7 @@ pub(crate) fn of_evidence(
         if found.iter().all(|site| site.event != event) {
             // An executable shows no variables, and finding that out would take two more runs.
             let has_state = executables.iter().all(|node| run.events[event].node != Some(node.0 as usize));
-            let changes = if has_state { changed(&course, start.clone(), run, event) } else { Vec::new() };
+            let changes = if has_state { changed(start.clone(), run, event) } else { Vec::new() };
             if !lines.is_empty() || !changes.is_empty() {
                 found.push(Site { event, deed: effect.words(run), lines, changes });
             }
@@ -72,7 +71,7 @@ pub(crate) fn of_evidence(
 }
 
 /// The site of any event, if it changed its actor. `start` is the run before its first event.
-pub(crate) fn of_event(course: &Course, start: Engine, run: &Run, event: usize) -> Option<Site> {
+pub(crate) fn of_event(start: Engine, run: &Run, event: usize) -> Option<Site> {
     let it = &run.events[event];
     let effect = it.effects.iter().find(|effect| !effect.taken_back && crate::model::matters(effect));
     // A fault has no state of its own, but the first process that it kills does.
@@ -85,7 +84,7 @@ pub(crate) fn of_event(course: &Course, start: Engine, run: &Run, event: usize) 
         event,
         deed: effect.map_or_else(|| crate::difference::phrase(run, it), |effect| effect.words(run)),
         lines: effect.map_or_default(|effect| lines(Symbols::default().of(&effect.origin))),
-        changes: changed(course, start, run, affected),
+        changes: changed(start, run, affected),
     };
     (!site.changes.is_empty()).then_some(site)
 }
@@ -102,7 +101,7 @@ fn telling(run: &Run, event: usize) -> Option<(usize, usize)> {
     if is_client && it.message.is_some() {
         return sent();
     }
-    let facts = run.verdict.facts.join(" ");
+    let facts = run.verdict.lines().join(" ");
     let named = names(&facts);
     let weight = |effect: &Effect| match &effect.deed {
         // The host states when a process starts or ends, and a bare number tells little because other things share it.
@@ -135,7 +134,7 @@ fn lines(mut all: Vec<Place>) -> Vec<Place> {
 
 /// What an event changed in its actor. A process has no state while it is down, so for a crash or a start this compares the
 /// states on both sides of the restart.
-fn changed(course: &Course, mut engine: Engine, run: &Run, event: usize) -> Vec<String> {
+fn changed(mut engine: Engine, run: &Run, event: usize) -> Vec<String> {
     let Some(process) = run.events[event].process.filter(|_| run.events[event].what != What::Drop) else {
         return Vec::new();
     };
@@ -149,7 +148,7 @@ fn changed(course: &Course, mut engine: Engine, run: &Run, event: usize) -> Vec<
     let is_cut = |index: &usize| run.events[*index].effects.iter().any(|effect| effect.taken_back);
     let before_cut = before.filter(is_cut).and_then(|cut| (0..cut).rfind(is_handler));
     let [before_cut, before, after] = [before_cut, before, after].map(|index| {
-        engine.follow(course.check(), run.events[index?].number);
+        engine.step_to(run.events[index?].number);
         Some(engine.world().cell(ProcessId(process as u32))?.view(Style::Pretty).state)
     });
     let after = after.unwrap_or_default();

@@ -40,7 +40,7 @@ fn describe(schema: &mut Value, block: &str) {
         if !about.is_empty() {
             place["description"] = about.into();
         }
-        match blocks().find(|(title, _)| *title == types.trim_end_matches("|null") && title.starts_with('=')) {
+        match blocks().find(|(title, _)| *title == types.trim_suffix("|null") && title.starts_with('=')) {
             Some((_, part)) => describe(place, part),
             None => place["type"] = types.split('|').collect(),
         }

@@ -13,7 +13,6 @@ use scenario::panics::Caught;
 use scenario::{Drawn, Exit, Judge, Registry, Scenario, Verdict};
 use search::sweep::queue::WorkQueue;
 use std::collections::BTreeMap;
-use std::convert::Infallible;
 use std::path::Path;
 use std::str::FromStr;
 use std::sync::Arc;
@@ -97,7 +96,7 @@ pub trait RealWorld {
 
     /// Runs one process of the plan in this operating-system process, which exits with that process's status. Returns
     /// only if the process cannot start.
-    fn process(&self, job: &RealJob<'_>, process: ProcessId) -> Result<Infallible, String>;
+    fn process(&self, job: &RealJob<'_>, process: ProcessId) -> Result<!, String>;
 
     /// Runs all processes of the plan on this machine, without faults, until `judge` says that every client is done.
     fn quiet(&self, job: &RealJob<'_>, judge: &mut Judge, say: &mut dyn FnMut(&str)) -> Result<(), String>;
@@ -144,5 +143,5 @@ pub(crate) fn verdict(scenario: &Scenario, seed: u64, judge: &mut Judge, report:
         faults: report.faults.clone(),
         ..Verdict::default()
     };
-    Verdict::judged(measured, scenario, seed, &end, judge)
+    Verdict::of_real_run(measured, scenario, seed, &end, judge)
 }

@@ -11,7 +11,7 @@ pub(crate) enum Refusal {
 }
 
 pub(crate) fn is_needed(scenario: &Scenario) -> bool {
-    scenario.has_shell_commands() && scenario.saved_seed().is_none()
+    scenario.kind.is_application() && scenario.saved_seed().is_none()
 }
 
 /// Returns a notice if the run fails, which the sweep will then explain.

@@ -106,21 +106,21 @@ fn fault_line(scenario: &Scenario, ask: &FaultEntry, spec: &FaultSpec, present: 
 /// Prints the result of a run. The replay command is printed separately, as the last line.
 pub fn verdict(console: &mut Console<'_>, verdict: &Verdict, trace: &[TraceLine]) {
     end(console, "", verdict);
-    for warning in &verdict.warnings {
+    for warning in verdict.warnings() {
         console.say_as(Tone::Doubtful, format!("  warning: {warning}"));
     }
     for exit in &verdict.error_exits {
         console.say_as(Tone::Doubtful, format!("  error exit of {exit}").replace('\n', "\n    "));
     }
     console.say_all(verdict.unsimulated.iter().map(|answer| format!("  not simulated: {answer}")));
-    if let Some(signature) = &verdict.signature {
+    if let Some(signature) = &verdict.signature() {
         console.say_as(Tone::Faint, format!("  signature {signature}"));
     }
-    if let Some(blame) = verdict.blame {
+    if let Some(blame) = verdict.blame() {
         console.say(format!("  {}", blame.line()));
     }
     console.say_all(verdict.tested.lines().iter().map(|line| format!("  {line}")));
-    if verdict.exit == Exit::Passed && !verdict.excused {
+    if verdict.exit() == Exit::Passed && !verdict.is_excused() {
         for note in verdict.tested.run_notes() {
             console.say_as(Tone::Doubtful, format!("  note: {note}"));
         }
@@ -139,12 +139,13 @@ pub fn verdict(console: &mut Console<'_>, verdict: &Verdict, trace: &[TraceLine]
 
 /// Prints how a run ended, which oracle found the failure, and the facts.
 pub fn end(console: &mut Console<'_>, indent: &str, verdict: &Verdict) {
-    let tone = verdict.blame.map_or(if verdict.excused { Tone::Doubtful } else { tone(verdict.exit) }, blame_tone);
+    let tone =
+        verdict.blame().map_or(if verdict.is_excused() { Tone::Doubtful } else { tone(verdict.exit()) }, blame_tone);
     let word = console.paint(tone, verdict.headline());
-    let oracle = verdict.oracle.as_deref().map_or(String::new(), |oracle| format!("  by {oracle}"));
-    let invariant = verdict.invariant.as_deref().map_or(String::new(), |invariant| format!(", invariant {invariant}"));
+    let oracle = verdict.oracle().map_or_default(|oracle| format!("  by {oracle}"));
+    let invariant = verdict.invariant().map_or_default(|invariant| format!(", invariant {invariant}"));
     console.say(format!("{indent}{word}{oracle}{invariant}"));
-    for fact in &verdict.facts {
+    for fact in verdict.lines() {
         console.say(format!("{indent}  {fact}"));
     }
 }
@@ -154,7 +155,7 @@ fn evidence(console: &mut Console<'_>, verdict: &Verdict, trace: &[TraceLine]) {
     if !verdict.failed() || trace.is_empty() {
         return;
     }
-    let wanted: BTreeSet<u64> = verdict.evidence.iter().copied().collect();
+    let wanted: BTreeSet<u64> = verdict.evidence().iter().copied().collect();
     let carried: Vec<&TraceLine> = trace.iter().filter(|line| wanted.contains(&line.event)).collect();
     if !carried.is_empty() {
         console.say("\nevents that show the failure");
@@ -162,7 +163,7 @@ fn evidence(console: &mut Console<'_>, verdict: &Verdict, trace: &[TraceLine]) {
             console.say(determinism::line(line));
         }
     }
-    if verdict.exit == Exit::Panicked || wanted.is_empty() {
+    if verdict.exit() == Exit::Panicked || wanted.is_empty() {
         console.say("\nlast events");
         for line in &trace[trace.len().saturating_sub(12)..] {
             console.say(determinism::line(line));

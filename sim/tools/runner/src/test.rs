@@ -30,7 +30,7 @@ use scenario::run::Keep;
 use scenario::token::{Token, quoted_for_shell};
 use scenario::units::counted;
 use scenario::{Exit, Registry, Scenario, Verdict, program, units};
-use search::sweep::findings::{self, Finding};
+use search::sweep::first_failure::{self, FirstFailure};
 use search::sweep::inquiry::Inquiry;
 use search::sweep::journal::{FAILURES, Journal};
 use search::sweep::tally::Tally;
@@ -165,9 +165,10 @@ fn sweep(
     for notice in digest.notices(Detail::Brief) {
         show(&notice);
     }
-    let findings = findings::first_failures(&scenarios, &tallies, journal.as_ref().map_or(&[], Journal::stored));
+    let first_failures =
+        first_failure::first_failures(&scenarios, &tallies, journal.as_ref().map_or(&[], Journal::stored));
     if let Some(journal) = &journal {
-        journal.remove_fixed(&findings)?;
+        journal.remove_fixed(&first_failures)?;
     }
     if exit == Exit::Passed {
         return Ok(());
@@ -177,9 +178,9 @@ fn sweep(
         show(&format!("this seed alone is inconclusive: {}", why.join("; ")));
         return Ok(());
     }
-    let failure = match findings.first() {
+    let failure = match first_failures.first() {
         // A shrunk scenario is explained already, in the folder from which it probably comes.
-        Some(first) if is_replaced => first.verdict.facts.clone(),
+        Some(first) if is_replaced => first.verdict.lines(),
         Some(first) => explain(first, registry, shrinking, &folder.join(FAILURES))?,
         None => Vec::new(),
     };
@@ -189,7 +190,7 @@ fn sweep(
 
 /// Shrinks the failure and writes its folder below `folder`; returns what to print.
 fn explain(
-    failure: &Finding<'_>,
+    failure: &FirstFailure<'_>,
     registry: &Registry,
     options: &shrink::Options,
     folder: &Path,
@@ -206,10 +207,10 @@ fn explain(
         lines.push(format!("the whole story: {}", kept.join("report.html").display()));
     }
     let again = match inquiry.minimal() {
-        Ok(_) => format!("{SCENARIO}={}", quoted_for_shell(&kept.join(findings::MINIMAL).display().to_string())),
+        Ok(_) => format!("{SCENARIO}={}", quoted_for_shell(&kept.join(first_failure::MINIMAL).display().to_string())),
         Err(_) => format!("{SEED}={}", failure.verdict.seed),
     };
-    let package = std::env::var("CARGO_PKG_NAME").map_or(String::new(), |package| format!(" -p {package}"));
+    let package = std::env::var("CARGO_PKG_NAME").map_or_default(|package| format!(" -p {package}"));
     lines.push(format!("once more: {again} cargo test{package} {name} -- --exact"));
     Ok(lines)
 }

@@ -188,7 +188,7 @@ struct Test {
 
 impl Test {
     fn new(scenario: &Scenario, seeds: Option<Range<u64>>) -> Test {
-        let is_costly = scenario.has_executables();
+        let is_costly = scenario.kind.has_executables();
         let is_flexible = is_costly && seeds.is_none();
         let costly = if scenario.saved_seed().is_some() { COSTLY_SHRUNK_SEEDS } else { COSTLY_SEEDS };
         let mut seeds = seeds.unwrap_or(if is_costly { costly } else { USUAL_SEEDS });

@@ -202,7 +202,7 @@ fn first_failure(recipe: &Recipe<'_>, start: u64, budget: u64) -> Result<Searche
     let mut panics = 0;
     for seeds in 1..=budget {
         let verdict = recipe.run_seed(start + seeds - 1)?;
-        if verdict.exit == Exit::Panicked {
+        if verdict.exit() == Exit::Panicked {
             panics += 1;
         } else if verdict.failed() {
             // Where the system does not tell a thread's time, the clock stands in.

@@ -60,8 +60,11 @@ impl Retry {
             let verdict = near.finish(seed, ended).verdict;
             Some((near, verdict))
         };
-        let (least, most) =
-            if scenario.has_executables() { (RUNS_OF_EXECUTABLES, RUNS_OF_EXECUTABLES) } else { (RUNS_MIN, RUNS_MAX) };
+        let (least, most) = if scenario.kind.has_executables() {
+            (RUNS_OF_EXECUTABLES, RUNS_OF_EXECUTABLES)
+        } else {
+            (RUNS_MIN, RUNS_MAX)
+        };
         let mut retry = Retry { runs: survey.as_ref().map_or(0, |it| it.runs), ..Retry::default() };
         let (mut tried, mut events) = (0, 0);
         parallel::in_order(threads, (0..most).take_while(|_| !stop.load(Relaxed)), run, |result| {
@@ -82,10 +85,10 @@ impl Retry {
     fn add(&mut self, stored: &StoredRun, near: Scenario, verdict: Verdict) {
         self.runs += 1;
         self.has_reached |= near.expect.reached.iter().all(|fact| verdict.coverage.contains_key(fact.as_str()));
-        self.has_passed |= verdict.exit == Exit::Passed;
-        if verdict.failed() && verdict.signature.as_deref().map(Token::digest) == stored.signature {
+        self.has_passed |= verdict.exit() == Exit::Passed;
+        if verdict.failed() && verdict.signature().map(Token::digest) == stored.signature {
             self.failure = Some((near, verdict));
-        } else if verdict.is_late() || verdict.blame == Some(Blame::Machine) {
+        } else if verdict.is_late() || verdict.blame() == Some(Blame::Machine) {
             self.is_incomplete = true;
         } else if verdict.failed() {
             self.other.get_or_insert(verdict);
@@ -109,7 +112,7 @@ impl Retry {
     /// Names the other failure, if there is one. A stack may have several bugs, and one must not keep the test of another red.
     pub fn warning(&self) -> Option<String> {
         let other = self.other.as_ref().filter(|_| self.failure.is_none())?;
-        let signature = other.signature.as_deref().unwrap_or_default();
+        let signature = other.signature().unwrap_or_default();
         Some(format!("warning: a run with other timing fails in another way, with `{signature}`: {}", other.replay()))
     }
 }

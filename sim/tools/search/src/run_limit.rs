@@ -6,6 +6,7 @@ use crate::watchdog::{Guard, Watchdog};
 use contract::time::Duration;
 use kernel::UsedWeaknesses;
 use scenario::engine::{Alarm, End, Ended, Engine};
+use scenario::run::{Finished, conclude};
 use scenario::{Registry, Scenario, Verdict};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
@@ -70,10 +71,16 @@ impl RunLimit {
     pub(crate) fn run(&self, scenario: &Scenario, what: &str, mut engine: Engine) -> Ended {
         let ended = self.watch(scenario, 2, what, |alarm| {
             engine.alarm = alarm;
-            engine.run()
+            conclude(engine).ended()
         });
         self.was_exceeded.fetch_or(ended.end == End::Late, Relaxed);
         ended
+    }
+
+    /// Like [`RunLimit::run`], for [`Scenario::control_run`]. `None` if the seed cannot be drawn.
+    pub(crate) fn control_run(&self, scenario: &Scenario, registry: &Registry, seed: u64) -> Option<Finished> {
+        let run = self.watch(scenario, 2, "a run without faults", |alarm| scenario.control_run(registry, seed, alarm));
+        run.ok().inspect(|run| _ = self.was_exceeded.fetch_or(run.end == End::Late, Relaxed))
     }
 
     /// Whether [`RunLimit::run`] has given up any run.

@@ -100,7 +100,7 @@ impl Watchdog {
             thread: Arc::clone(&thread),
             description,
             allowed: self.limit.saturating_mul(runs).max(ALLOWED_MIN),
-            may_block: scenario.has_executables(),
+            may_block: scenario.kind.has_executables(),
             first_sample: None,
         };
         let mut state = lock(&self.state);
@@ -114,7 +114,7 @@ impl Watchdog {
     pub(crate) fn note_failure(&self, verdict: &Verdict) {
         let failures = &mut lock(&self.state).failures;
         if failures.len() < FAILURES_MAX {
-            let signature = verdict.signature.as_deref().unwrap_or_default();
+            let signature = verdict.signature().unwrap_or_default();
             failures.entry(format!("{}: {signature}", verdict.scenario)).or_insert_with(|| verdict.replay());
         }
     }

@@ -3,6 +3,7 @@
 //! A pause or a partition may cost a reader its lease. So this is checked only if the scenario promises that there is none.
 
 use component::Oracle;
+use component::oracle::name_of;
 use component::oracle::{Promises, Violation};
 use contract::{Observed, ProcessId};
 use std::collections::BTreeMap;
@@ -47,7 +48,7 @@ impl Oracle for Renewals {
             }
             Fact::Ended { lease } => {
                 if let Some(reader) = self.readers.remove(&lease).filter(|_| self.has_no_delays) {
-                    let facts = format!("lease {lease} ended while process {} still needed it", reader.0);
+                    let facts = format!("lease {lease} ended while {} still needed it", name_of(reader));
                     return Err(Self::broken("S5", "a reader lost its lease", facts));
                 }
             }

@@ -15,6 +15,7 @@
 use super::records::{Record, Records};
 use crate::fact::Fact;
 use component::Oracle;
+use component::oracle::name_of;
 use component::oracle::{Promises, Violation};
 use consensus::rcs::schema::snapshot::State;
 use contract::{Observed, ProcessId};
@@ -124,7 +125,7 @@ impl Snapshots {
             let Some(PartKey { territory, snapshot, .. }) = PartKey::parse(key) else { continue };
             let reads = |reader: &&Reader| reader.territory == territory && reader.snapshot == snapshot;
             if let Some(reader) = self.readers.values().find(reads) {
-                let facts = format!("{key} was deleted while process {} reads that snapshot", reader.process.0);
+                let facts = format!("{key} was deleted while {} reads that snapshot", name_of(reader.process));
                 return Err(broken("S4", "snapshot deleted under a reader", facts).seen_in(&[reader.event]));
             }
         }

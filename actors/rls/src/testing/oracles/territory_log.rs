@@ -16,6 +16,7 @@
 
 use super::operator::{Epochs, Event, Follows};
 use component::Oracle;
+use component::oracle::name_of;
 use component::oracle::{Promises, Violation};
 use contract::{Observed, ProcessId};
 use std::collections::BTreeMap;
@@ -115,7 +116,7 @@ impl Log {
             let owner = owner.get_or_insert(Owner { process: seen.process, again }).process;
             if owner != seen.process {
                 let facts =
-                    format!("epoch {epoch} belongs to process {}, and process {} got it too", owner.0, seen.process.0);
+                    format!("epoch {epoch} belongs to {}, and {} got it too", name_of(owner), name_of(seen.process));
                 return Err(broken("Q2", "epoch with two owners", facts).seen_in(&[*event]));
             }
             self.check_succession(epoch)?;
@@ -138,8 +139,9 @@ impl Log {
                 && owner.process != former.process
             {
                 let facts = format!(
-                    "process {} owned the log before process {} opened it again",
-                    former.process.0, owner.process.0
+                    "{} owned the log before {} opened it again",
+                    name_of(former.process),
+                    name_of(owner.process)
                 );
                 return Err(broken("Q2", "replaced owner gets the log back", facts).seen_in(&[event]));
             }
@@ -252,7 +254,7 @@ impl TerritoryLog {
         if lsn == expected {
             return Ok(());
         }
-        let facts = format!("process {} got LSN {lsn} of log {log}, and the next is LSN {expected}", seen.process.0);
+        let facts = format!("{} got LSN {lsn} of log {log}, and the next is LSN {expected}", name_of(seen.process));
         let shape = if lsn < expected { "reader gets a record again" } else { "reader misses a record" };
         Err(broken("Q3", shape, facts).seen_in(&[before]))
     }

@@ -1,8 +1,10 @@
 //! The interface of oracles, and the violations that they report.
 
+mod names;
 mod promises;
 mod typed;
 
+pub use names::{ProcessName, ProcessNames, client_name_of, name_of, with_names};
 pub use promises::{Promise, Promises, Report};
 pub use typed::{Oracle, oracle};
 
@@ -29,11 +31,12 @@ pub trait DynOracle: Send {
     }
     /// What a healed system still has to do, as a sentence ("record 17 is still in edge-0/staging");
     /// `None` when this oracle waits for nothing.
-    ///
-    /// The text before the first `"; "`, without its numbers, is the signature of the stall. So put ids that contain
-    /// letters after it: "an order is not shipped; it is order 9f3c".
     fn pending(&self) -> Option<String> {
         None
+    }
+    /// What names a stall: see [`Oracle::first_wait`].
+    fn first_wait(&self) -> Option<String> {
+        self.pending().map(typed::first_clause)
     }
     /// The subject of [`DynOracle::pending`]: see [`Oracle::awaited`].
     fn awaited(&self) -> Option<(&'static str, Value)> {
@@ -113,7 +116,7 @@ impl Violation {
     /// Reports a fact that is invalid at this point.
     pub fn invalid_fact(oracle: &'static str, seen: &Observed, why: &str) -> Self {
         Violation::new(oracle, Violation::MARKS, format!("{}: {why}", seen.mark.kind))
-            .because(format!("process {} stated `{}` at {}: {why}", seen.process.0, seen.mark, seen.at))
+            .because(format!("{} stated `{}` at {}: {why}", name_of(seen.process), seen.mark, seen.at))
             .seen_in(&[seen.event])
     }
 

@@ -56,6 +56,12 @@ pub trait Oracle: Clone + Default + Send + 'static {
         None
     }
 
+    /// The first thing that it waits for. Without its numbers, that is the signature of the stall. By default, it is
+    /// the text of [`Oracle::waits_for`] before a `"; "`.
+    fn first_wait(&self) -> Option<String> {
+        self.waits_for().map(first_clause)
+    }
+
     /// The subject of [`Oracle::waits_for`], which the story of a stall follows: a field of the facts and its value,
     /// as in `("job", job.into())`.
     fn awaited(&self) -> Option<(&'static str, Value)> {
@@ -141,6 +147,10 @@ impl<O: Oracle> DynOracle for Typed<O> {
         self.oracle.waits_for()
     }
 
+    fn first_wait(&self) -> Option<String> {
+        self.oracle.first_wait()
+    }
+
     fn awaited(&self) -> Option<(&'static str, Value)> {
         self.oracle.awaited()
     }
@@ -179,4 +189,9 @@ impl<O: Oracle> DynOracle for Typed<O> {
     fn clone_box(&self) -> Box<dyn DynOracle> {
         Box::new(self.clone())
     }
+}
+
+pub(super) fn first_clause(mut sentence: String) -> String {
+    sentence.truncate(sentence.find("; ").unwrap_or(sentence.len()));
+    sentence
 }

@@ -35,7 +35,7 @@ use tokio::time::{sleep, timeout};
 /// The file of findings in a node's folder. The digit is the version of its format.
 pub(crate) const FINDINGS: &str = "damage1.json";
 /// Further kinds of damage are only logged.
-const FINDINGS_MAX: usize = 32;
+const FAILURES_MAX: usize = 32;
 /// The key of what [`verify`] has found.
 const VERIFIED: &str = "verify";
 /// A start or a restart waits no longer for a check.
@@ -189,7 +189,7 @@ impl Damage {
     fn add(&self, kind: &str, what: String, is_verifiable: bool) {
         let mut unsaved = self.lock();
         let saved = self.saved();
-        if !saved.contains_key(kind) && saved.len() + unsaved.len() < FINDINGS_MAX {
+        if !saved.contains_key(kind) && saved.len() + unsaved.len() < FAILURES_MAX {
             unsaved.entry(kind.to_owned()).or_insert(Finding { what, is_verifiable });
             self.save(&mut unsaved);
         }

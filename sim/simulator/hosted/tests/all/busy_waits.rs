@@ -74,6 +74,6 @@ fn only_an_endless_loop_of_a_function_is_sure_to_repeat() {
     limit_slices(15);
     for (sim, exit) in [(alone(program::<false>), Exit::Passed), (alone(program::<true>), Exit::Vacuous)] {
         let scenario = Scenario::parse("test.toml", &sim.scenario(), &sim.registry()).unwrap();
-        assert_eq!(scenario.finish(1, ended(&sim, 1)).verdict.exit, exit);
+        assert_eq!(scenario.finish(1, ended(&sim, 1)).verdict.exit(), exit);
     }
 }

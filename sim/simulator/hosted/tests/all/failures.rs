@@ -43,7 +43,7 @@ fn an_expected_panic_unwinds() {
     let registry = sim.registry();
     let scenario = scenario::Scenario::parse("test.toml", &sim.scenario(), &registry).unwrap();
     let finished = scenario.run(&registry, 0, scenario::run::Keep::LITTLE).unwrap();
-    assert_eq!(finished.judge.coverage().get("test.said"), Some(&1), "{:?}", finished.verdict.facts);
+    assert_eq!(finished.judge.coverage().get("test.said"), Some(&1), "{:?}", finished.verdict.lines());
 }
 
 #[test]

@@ -14,7 +14,8 @@ pub fn say(what: impl std::fmt::Debug) {
 pub fn ended(sim: &Sim, seed: u64) -> Ended {
     let registry = sim.registry();
     let scenario = Scenario::parse("test.toml", &sim.scenario(), &registry).unwrap_or_else(|error| panic!("{error}"));
-    scenario.checked_engine(&registry, &scenario.draw(seed, 16, false).unwrap()).recording().run()
+    scenario::run::conclude(scenario.checked_engine(&registry, &scenario.draw(seed, 16, false).unwrap()).recording())
+        .ended()
 }
 
 /// What the programs of a passing run said, in order.

@@ -95,7 +95,7 @@ fn a_shrunk_scenario_copies_no_file_and_a_token_covers_them() {
     assert!(!shrunk.text.contains("{{node.name}}") && !shrunk.text.contains("hex"), "{}", shrunk.text);
     let moved = Scenario::parse("elsewhere.toml", &shrunk.text, &registry).unwrap();
     let verdict = moved.run(&registry, moved.seed.unwrap(), Keep::LITTLE).unwrap().verdict;
-    assert!(verdict.facts[0].contains("all has arrived"), "{verdict:?}");
+    assert!(verdict.lines()[0].contains("all has arrived"), "{verdict:?}");
 }
 
 #[test]
@@ -133,7 +133,7 @@ fn a_stall_names_the_client_the_limit_and_the_error_of_a_server() {
     let sim = Sim::new().server("server", || async { Err("no configuration".into()) });
     let sim = sim.clients("buyer", 2, || sleep(Duration::from_secs(600)));
     let sim = sim.with("limits = { safety = '1s', liveness = '1s' }");
-    let facts = parse(&sim).unwrap().finish(0, ended(&sim, 0)).verdict.facts.join("\n");
+    let facts = parse(&sim).unwrap().finish(0, ended(&sim, 0)).verdict.lines().join("\n");
     for expected in ["client buyer-0, buyer-1 to be done", "`limits.liveness`", "no configuration"] {
         assert!(facts.contains(expected), "{facts}");
     }

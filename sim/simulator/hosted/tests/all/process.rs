@@ -262,7 +262,7 @@ fn a_program_runs_beside_ordinary_actors() {
     assert!(caught.message.starts_with("program-0 connects to actor-0, but simulated actors have no sockets"));
     let (registry, keep) = (sim.registry(), scenario::run::Keep::LITTLE);
     let scenario = scenario::Scenario::parse("test.toml", &sim.scenario(), &registry).unwrap();
-    assert_eq!(scenario.run(&registry, 0, keep).unwrap().verdict.blame, Some(scenario::Blame::Simulator));
+    assert_eq!(scenario.run(&registry, 0, keep).unwrap().verdict.blame(), Some(scenario::Blame::Simulator));
     let sim = alone(|| std::thread::sleep(Duration::from_secs(9))).nodes(1, roles()[0]);
     assert_eq!(said(&sim, 0), ["Hello"]);
 }

@@ -1,5 +1,6 @@
 //! The judges of guests, besides the general oracle `agreement`.
 
+use component::oracle::name_of;
 use component::oracle::{OracleKind, Promises, Violation};
 use component::{Oracle, facts, oracle};
 use contract::{Observed, ProcessId};
@@ -36,7 +37,7 @@ impl Oracle for Validity {
         match fact {
             Fact::Proposed { value } => _ = self.0.entry(value).or_default(),
             Fact::Decided { value } if !self.0.contains_key(&value) => {
-                let facts = format!("process {} decided {value}", seen.process.0);
+                let facts = format!("{} decided {value}", name_of(seen.process));
                 return Err(Self::broken("VALID", "a value was decided that nobody proposed", facts));
             }
             Fact::Decided { value } => _ = self.0.insert(value, true),
@@ -84,7 +85,7 @@ impl Oracle for CatchUp {
 
     fn waits_for(&self) -> Option<String> {
         let (process, count) = self.counts.iter().find(|(_, count)| **count < self.most && !self.is_excused)?;
-        Some(format!("process {} has decided {count} of {} values", process.0, self.most))
+        Some(format!("{} has decided {count} of {} values", name_of(*process), self.most))
     }
 
     fn excuse(&mut self, _: ProcessId) {

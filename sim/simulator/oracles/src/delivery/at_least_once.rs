@@ -41,6 +41,10 @@ impl Oracle for AtLeastOnce {
         self.0.waits_for()
     }
 
+    fn first_wait(&self) -> Option<String> {
+        self.0.first_wait()
+    }
+
     fn awaited(&self) -> Option<(&'static str, Value)> {
         self.0.awaited()
     }

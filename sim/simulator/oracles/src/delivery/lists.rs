@@ -69,12 +69,15 @@ impl Lists {
     }
 
     /// What a healed run still waits for.
-    pub fn pending(&self) -> Option<String> {
+    pub fn pending(&self) -> Option<super::Wait> {
         if let Some(first) = self.first_missing() {
             let missing = super::missing(first, BTreeSet::from_iter(self.missing()).len());
-            return Some(format!("the final read lacks an acknowledged message; {missing}"));
+            return Some(super::Wait { what: "the final read lacks an acknowledged message", details: vec![missing] });
         }
-        self.readers.values().any(|reader| reader.missing.is_none()).then(|| "the final read gets no reply".to_owned())
+        self.readers
+            .values()
+            .any(|reader| reader.missing.is_none())
+            .then(|| super::Wait { what: "the final read gets no reply", details: Vec::new() })
     }
 
     fn missing(&self) -> impl Iterator<Item = &Value> {

@@ -150,6 +150,28 @@ impl Delivery {
     }
 }
 
+/// What a healed run still waits for.
+struct Wait {
+    what: &'static str,
+    details: Vec<String>,
+}
+
+impl Delivery {
+    fn wait(&self) -> Option<Wait> {
+        if !self.is_healed || self.is_excused {
+            return None;
+        }
+        let Some(first) = self.first_undelivered() else { return self.lists.pending() };
+        let mut details = vec![missing(first, self.undelivered.len())];
+        if self.forgotten.contains(first) {
+            return Some(Wait { what: "a consumer has lost an acknowledged message in a restart", details });
+        }
+        let advice = "a crash can fall between a write and its fact, so report `delivery.recovered` at each start";
+        details.extend(self.may_lack_facts().then(|| advice.to_owned()));
+        Some(Wait { what: "an acknowledged message has reached no consumer", details })
+    }
+}
+
 impl Oracle for Delivery {
     type Fact = Fact;
     const NAME: &'static str = "delivery";
@@ -200,19 +222,11 @@ impl Oracle for Delivery {
     }
 
     fn waits_for(&self) -> Option<String> {
-        if !self.is_healed || self.is_excused {
-            return None;
-        }
-        let Some(first) = self.first_undelivered() else { return self.lists.pending() };
-        let missing = missing(first, self.undelivered.len());
-        Some(if self.forgotten.contains(first) {
-            format!("a consumer has lost an acknowledged message in a restart; {missing}")
-        } else if self.may_lack_facts() {
-            let advice = "a crash can fall between a write and its fact, so report `delivery.recovered` at each start";
-            format!("an acknowledged message has reached no consumer; {missing}; {advice}")
-        } else {
-            format!("an acknowledged message has reached no consumer; {missing}")
-        })
+        self.wait().map(|Wait { what, details }| [vec![what.to_owned()], details].concat().join("; "))
+    }
+
+    fn first_wait(&self) -> Option<String> {
+        self.wait().map(|wait| wait.what.to_owned())
     }
 
     fn is_waiting(&self) -> bool {

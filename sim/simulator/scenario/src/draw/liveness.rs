@@ -43,7 +43,7 @@ impl Scenario {
         let mut rng = draws.stream("liveness");
         let count = below(&mut rng, 3);
         let quiet = nanos(scenario.quiet());
-        let mut moment = || Time((1 + below(&mut rng, nanos(scenario.pace(drawn.safety)).max(1))).max(quiet));
+        let mut moment = || Time((1 + below(&mut rng, nanos(scenario.kind.pace(drawn.safety)).max(1))).max(quiet));
         let mut moments: Vec<Time> = (0..count).map(|_| moment()).collect();
         moments.sort_unstable();
         moments.push(AT_THE_END);

@@ -19,7 +19,6 @@ pub(crate) use knobs::{FarKnob, far_knob};
 pub use tempo::Tempo;
 
 use crate::draw::setup::Drawn;
-use crate::file::application::{PACE, PACES};
 use crate::file::settings::HostOptions;
 use crate::file::{FaultEntry, Hardware, Scenario};
 use crate::units::{Bounds, rounded};
@@ -93,21 +92,18 @@ impl Scenario {
     /// `budget.after_first_success`. A crash before the first write puts nothing at risk, so most seeds of an
     /// application wait by default. A script has its own times. A test template begins without faults.
     pub fn holds_faults(&self, seed: u64) -> bool {
-        let is_open = || self.swarm.faults && self.has_step_command() && self.faults.iter().all(|it| !it.scripted);
+        let is_open = || self.swarm.faults && self.kind.has_steps() && self.faults.iter().all(|it| !it.scripted);
         let is_at_once = || !self.has_ordered_start() && Draws { seed }.one_in("faults/at once", 4);
         let drawn = || !self.faults.is_empty() && is_open() && !is_at_once();
-        self.options.budget.after_first_success.unwrap_or_else(|| self.has_test_template() || drawn())
-    }
-
-    /// The time that the faults are spread over, if they may go on for `safety`. Most of an application's time is a
-    /// reserve for slow workers.
-    pub(crate) fn pace(&self, safety: Duration) -> Duration {
-        if self.has_step_command() { safety.min(PACE).max(safety / PACES) } else { safety }
+        self.options
+            .budget
+            .after_first_success
+            .unwrap_or_else(|| self.kind == crate::file::ScenarioKind::TestTemplate || drawn())
     }
 
     /// When the scripted ones among these faults of executables have all begun, and when they have ended.
     pub(crate) fn script(&self, faults: &[FaultSpec]) -> Option<(Duration, Duration)> {
-        let specs = self.scripted_faults().filter(|_| self.has_executables()).map(|(slot, _)| &faults[slot]);
+        let specs = self.scripted_faults().filter(|_| self.kind.has_executables()).map(|(slot, _)| &faults[slot]);
         let times = specs.map(|it| (it.every.most, it.every.most.saturating_add(it.lasts.most.min(SCRIPTED_MAX))));
         times.reduce(|one, other| (one.0.max(other.0), one.1.max(other.1)))
     }
@@ -296,7 +292,7 @@ fn written(ask: &FaultEntry, spec: &mut FaultSpec) {
 
 /// Some seeds heal the system early, so that it must converge from the middle of its faults.
 fn draw_safety(scenario: &Scenario, draws: Draws, tempo: Option<Tempo>) -> Duration {
-    let whole = nanos(scenario.pace(scenario.limits.safety));
+    let whole = nanos(scenario.kind.pace(scenario.limits.safety));
     let is_early = tempo.map_or_else(|| draws.one_in("safety/early", 4), |tempo| tempo.heals_early(draws));
     if !scenario.swarm.safety || !is_early {
         return scenario.limits.safety;

@@ -10,7 +10,7 @@ impl Scenario {
     /// Whether the seed decides `points` for this fault.
     pub(crate) fn draws_points(&self, fault: &FaultEntry) -> bool {
         let is_open = fault.options.points.is_none() && fault.occurrences.is_none() && !fault.is_disabled();
-        is_open && fault.can_aim_at_points() && self.swarm.faults && self.draws_tempo() && self.has_step_command()
+        is_open && fault.can_aim_at_points() && self.swarm.faults && self.draws_tempo() && self.kind.has_steps()
     }
 
     pub(super) fn aims_at_points(&self, fault: &FaultEntry, seed: u64) -> bool {

@@ -69,7 +69,7 @@ impl Scenario {
         if !self.draws_tempo() {
             return None;
         }
-        let may_be_brief = self.has_executables() && !self.has_step_command();
+        let may_be_brief = self.kind.has_executables() && !self.kind.has_steps();
         if may_be_brief && below(&mut Draws { seed }.stream("tempo/brief"), 16) < BRIEF.share {
             return Some(BRIEF);
         }
@@ -112,13 +112,13 @@ impl Tempo {
     /// Sets the schedule of one of `active` faults. `spec` already has what the file says.
     pub(super) fn schedule(self, scenario: &Scenario, ask: &FaultEntry, active: u64, spec: &mut FaultSpec) {
         // Without this bound, a fault could come only after the safety phase, or last for all of it.
-        let half = (nanos(scenario.pace(scenario.limits.safety)) / 2).max(1);
+        let half = (nanos(scenario.kind.pace(scenario.limits.safety)) / 2).max(1);
         if ask.lasts.is_none() {
             let alone = (nanos(spec.lasts.most) / self.brevity).min(half);
             // Many long faults keep a system down until it is healed, and its work then meets none of them.
             spec.lasts = ending_at(spec.lasts, alone.saturating_mul(self.crowd) / active.max(self.crowd));
         }
-        if scenario.has_step_command() && self.fit_to_steps(scenario, ask, spec) {
+        if scenario.kind.has_steps() && self.fit_to_steps(scenario, ask, spec) {
             return;
         }
         if self == BRIEF && is_crash(ask) && shorten_crash(scenario, ask, spec) {
@@ -177,7 +177,7 @@ fn follow_operations(
         return false;
     };
     fault.operations.get_or_insert(operations);
-    let pace = scenario.pace(scenario.limits.safety);
+    let pace = scenario.kind.pace(scenario.limits.safety);
     spec.every = Span { least: pace / 4, most: pace / 2 + Duration::from_nanos(1) };
     true
 }

@@ -3,68 +3,70 @@
 //! 1. **Safety** ([`Phase::Storm`]): faults occur, until the time is up or the workloads are done.
 //! 2. **Liveness** ([`Phase::Calm`]): the system is healed, and must converge before a deadline.
 //!
-//! For executables, `storm` and `deadline` fit both phases to the work, and `watch` follows an application for hours.
+//! The run's `schedule` decides when each phase ends, and the oracles check every fact in both. [`Engine::advance`] runs
+//! one slice of virtual time, and an engine can be cloned between slices. So a run can report progress, be compared with
+//! another in lock-step, and be forked.
 //!
-//! The oracles check every fact in both. [`Engine::advance`] runs one slice of virtual time, and an engine can be
-//! cloned between slices. So a run can report progress, be compared with another in lock-step, and be forked.
+//! An engine is exactly one run. A verdict may need several, which [`conclude`](crate::run::conclude) makes.
 
-mod copies;
-mod deadline;
-mod excuses;
+mod checks;
 mod firings;
+mod giving_up;
 mod overtime;
 mod patience;
-mod rounds;
-mod second_opinion;
+pub(crate) mod route;
+pub(crate) mod schedule;
 mod servers;
 pub mod stalls;
 mod steps;
-mod storm;
-mod watch;
-mod watch_plan;
 
 use crate::draw::liveness::{AT_THE_END, Check};
 use crate::draw::setup::Drawn;
 use crate::failure::panics;
-use crate::failure::panics::Interruption;
+use crate::failure::panics::{Interruption, Unwound};
 use crate::file::{Fork, Scenario};
 use crate::judge::Judge;
 use crate::programs::monitor::Records;
+use crate::programs::node_logs::is_output_shown;
+use crate::programs::system_calls::trace;
 use crate::registry::Registry;
+use crate::verdict::finding::{Finding, FindingKind};
 use crate::{draw, operator};
 use contract::time::Duration;
 use contract::{NodeId, Observed, ProcessId, Time};
-use copies::CopyOracles;
-use excuses::Suspect;
 use firings::Firings;
 use kernel::{Progress, World};
 use oracles::Panel;
 use patience::Patience;
-use rounds::Round;
-use std::collections::{BTreeSet, VecDeque};
+use schedule::{Remaining, Schedule};
+use std::collections::VecDeque;
 use std::sync::Arc;
-use storm::Storm;
-use watch::Watch;
 
 pub use crate::programs::monitor::Alarm;
 pub use firings::Firing;
+pub use route::Route;
+pub(crate) use schedule::Milestone;
 
 /// Virtual time between two passes of the oracles over the new facts.
-const SLICE: Duration = Duration::from_millis(100);
+pub(crate) const SLICE: Duration = Duration::from_millis(100);
 /// For how long a run beyond its budget may wait for the same things before it is given up.
 const STALL_TIMEOUT: Duration = Duration::from_secs(30);
 
 /// A run in progress.
 #[derive(Clone)]
 pub struct Engine {
-    scenario: Arc<Scenario>,
-    seed: u64,
-    world: World,
+    pub(crate) scenario: Arc<Scenario>,
+    pub(crate) seed: u64,
+    pub(crate) world: World,
     /// The oracles and what they have seen.
     pub judge: Judge,
-    phase: Phase,
+    pub(crate) phase: Phase,
+    pub(crate) schedule: Box<dyn Schedule>,
+    pub(crate) route: Route,
+    /// What the run itself has found, besides its oracles.
+    pub(crate) findings: Vec<Finding>,
     /// The end of the current slice, if single steps have begun it.
-    slice: Option<Time>,
+    pub(crate) slice: Option<Time>,
     /// A reused buffer for the facts that the oracles have yet to see.
     facts: Vec<Observed>,
     /// All facts so far, if they are recorded.
@@ -74,14 +76,8 @@ pub struct Engine {
     pub checks: VecDeque<Check>,
     /// Forks still to come, in time order.
     forks: VecDeque<Fork>,
-    /// Copies made for liveness checks, which still have to run.
-    copies: Vec<Engine>,
-    /// The oracles of the last copy, while this run's facts can stand in for its own.
-    copy_oracles: Option<CopyOracles>,
-    /// The liveness check that this engine was copied for, if any.
+    /// The liveness check that this run has turned into, if any.
     pub check: Option<Check>,
-    /// The check whose copy [`Engine::step`] changes over to when it is made.
-    follows: Option<Check>,
     /// The world right after it was healed, to explain why it did not converge.
     healed: Option<Box<World>>,
     /// The world shortly before the deadline, so that the explanation need not repeat the whole liveness phase.
@@ -90,24 +86,30 @@ pub struct Engine {
     pub explains: bool,
     /// The signature of the failure that a search has started from.
     pub(crate) known_failure: Option<String>,
-    /// Only runs of executables have one.
-    storm: Option<Storm>,
-    round: Option<Round>,
-    watch: Option<Box<Watch>>,
-    /// If there is a `finally`: the run before its first event, from which a control run starts.
-    start: Option<Box<Engine>>,
+    /// How long the watch took, once it has ended.
+    pub(crate) watched_for: Option<Duration>,
     stall: StallCheck,
     patience: Option<Patience>,
     /// The oracles at a moment of rest in overtime, and the number of clients that were at work then.
     rested: Option<(Panel, usize)>,
     /// The knob that the seed has set to a far end of its range, if any.
-    suspect: Option<Suspect>,
-    warnings: Vec<String>,
+    pub(crate) far_knob: Option<draw::FarKnob>,
     /// Ends the run when it returns true.
     pub alarm: Option<Alarm>,
     /// Called by [`Engine::step`] with the next event's number before its handler, and with `None` before the oracles.
     pub around_steps: fn(Option<u64>),
 }
+
+/// Hears of what the caller of an engine needs for further runs.
+pub(crate) trait Observer {
+    /// The processes have reported these facts.
+    fn see(&mut self, _facts: &[Observed]) {}
+
+    /// `run` could now turn into this liveness check, and goes on without it.
+    fn reach_check(&mut self, _run: &Engine, _check: Check) {}
+}
+
+impl Observer for () {}
 
 /// Detects that a run beyond its budget has stopped making progress.
 #[derive(Clone)]
@@ -155,22 +157,22 @@ pub struct Ended {
     pub judge: Judge,
     /// How it ended.
     pub end: End,
-    /// If a copy decided the result: which core was healed, and when.
-    pub setting: Option<String>,
     /// When the system was healed, if it was.
     pub healed_at: Option<Time>,
-    /// Which processes wait for which, if the run did not converge.
-    pub waits: Vec<String>,
-    /// Warnings, which do not make the run fail.
-    pub warnings: Vec<String>,
+    /// What the run itself has found, besides its oracles.
+    pub(crate) findings: Vec<Finding>,
+    /// Which core was healed in a liveness check, and which processes wait for which.
+    pub(crate) circumstances: Vec<Finding>,
+    /// How long the watch took, if it has ended.
+    pub(crate) watched_for: Option<Duration>,
     /// All facts, if they were recorded.
     pub history: Vec<Observed>,
 }
 
 impl Engine {
-    /// A run that is about to start. It has no liveness checks on copies.
-    pub(crate) fn of(scenario: &Scenario, drawn: &Drawn, registry: &Registry) -> Engine {
-        let scenario = Arc::new(scenario.sized(drawn.seed).into_owned());
+    /// A run that is about to start, of a scenario that is sized for its seed. It has no liveness checks.
+    pub(crate) fn new(scenario: Scenario, drawn: &Drawn, registry: &Registry, schedule: Box<dyn Schedule>) -> Engine {
+        let scenario = Arc::new(scenario);
         let mut world = drawn.world();
         world.set_limits(draw::host_limits(&scenario, drawn.seed));
         if scenario.lowers_limits(drawn.seed) {
@@ -194,17 +196,16 @@ impl Engine {
             world.list_steps(steps);
         }
         operator::install(&mut world, &scenario, drawn);
-        let far_knob = draw::far_knob(&scenario, drawn);
         let mut engine = Engine {
             world,
             judge: scenario.judge(&drawn.plan, registry),
             forks: scenario.forks.iter().copied().collect(),
-            suspect: None,
-            storm: scenario.has_executables().then(|| Storm::new(&scenario, drawn)),
+            far_knob: draw::far_knob(&scenario, drawn),
+            schedule,
+            route: Route::default(),
+            findings: Vec::new(),
             known_failure: scenario.expect.signature.clone(),
-            round: None,
-            watch: None,
-            start: None,
+            watched_for: None,
             scenario,
             seed: drawn.seed,
             phase: Phase::Storm(Time::ZERO + drawn.safety),
@@ -213,23 +214,17 @@ impl Engine {
             history: None,
             firings: None,
             checks: VecDeque::new(),
-            copies: Vec::new(),
-            copy_oracles: None,
             check: None,
-            follows: None,
             healed: None,
             checkpoint: None,
             explains: true,
             rested: None,
             stall: StallCheck { pending: Vec::new(), due: Time::ZERO },
             patience: None,
-            warnings: Vec::new(),
             alarm: None,
             around_steps: |_| {},
         };
         engine.prepare_servers(drawn);
-        engine.start = engine.judge.final_checks.are_open().then(|| Box::new(engine.clone()));
-        engine.suspect = far_knob.map(|knob| Suspect::new(knob, &engine, drawn.seed));
         engine
     }
 
@@ -239,66 +234,88 @@ impl Engine {
         self
     }
 
+    /// Keeps nothing for a report from here on.
+    pub(crate) fn forget_recording(&mut self) {
+        (self.history, self.firings, self.judge.calls.traced_node) = (None, None, None);
+    }
+
+    /// Makes a run that has not begun repeat the one that had this route.
+    pub fn along(self, route: &Route) -> Engine {
+        Engine { route: route.clone(), ..self }
+    }
+
+    /// The way to this run from the start of its seed.
+    pub fn route(&self) -> &Route {
+        &self.route
+    }
+
     /// Runs until it is over.
     pub fn run_out(&mut self) {
         while !self.is_over() {
-            let was_safety_phase = self.is_in_safety_phase();
             self.advance();
-            // The copy's oracles can follow this run only in this loop, where no caller changes the world.
-            if was_safety_phase && self.is_in_liveness_phase() {
-                self.copy_oracles = self.copies.last().and_then(|copy| copy.oracles_to_follow(&self.world));
-            }
         }
-        self.confirm_watch();
     }
 
-    /// Runs to the end and returns the result.
-    pub fn run(mut self) -> Ended {
+    /// The result of this one run, which first runs to its end if it is not over.
+    pub fn ended(mut self) -> Ended {
         self.run_out();
-        let setting = self.setting();
-        let core = self.core();
-        let healed_at = self.healed_at();
-        let Engine { world, judge, phase, healed, checkpoint, explains, warnings, history, watch, .. } = self;
+        let (setting, core, healed_at) = (self.setting(), self.core(), self.healed_at());
+        let Engine { world, judge, phase, healed, checkpoint, explains, findings, history, watched_for, .. } = self;
         let Phase::Over(end) = phase else { unreachable!("the run is over") };
         // A world that falls idle ends before its deadline, and then the checkpoint may be too late.
         let checkpoint = checkpoint.filter(|it| it.now() + stalls::LOOK_BACK <= world.now());
         let waits = match (&end, checkpoint.or(healed)) {
             // The world alone cannot repeat what the watch has done to it.
-            (End::NotConverged, _) if watch.is_some() => stalls::not_running(&world),
+            (End::NotConverged, _) if self.schedule.watch().is_some() => stalls::not_running(&world),
             (End::NotConverged, Some(earlier)) if explains => {
                 // The handlers run again, and so do the panics that the scenario expects of children.
                 panics::caught(|| stalls::explain(*earlier, &world, &core)).unwrap_or_default()
             }
             _ => Vec::new(),
         };
-        Ended { world, judge, end, setting, healed_at, waits, warnings, history: history.unwrap_or_default() }
+        let circumstances = setting.into_iter().chain(waits).map(Finding::detail).collect();
+        let history = history.unwrap_or_default();
+        Ended { world, judge, end, healed_at, findings, circumstances, watched_for, history }
     }
 
     /// Runs one slice. Does nothing once the run is over.
     pub fn advance(&mut self) {
+        self.advance_for(&mut ());
+    }
+
+    pub(crate) fn advance_for(&mut self, observer: &mut dyn Observer) {
         let Some(limit) = self.slice_end() else { return };
         if self.is_out_of_real_time() {
             self.phase = Phase::Over(End::Late);
             return;
         }
         // First the forks and liveness checks that are due in this slice.
-        while self.perform_next_stop(limit) {}
-        let Some(progress) = self.run_to(limit) else { return };
+        let was_storm = self.is_in_safety_phase();
+        while self.perform_next_stop(limit, observer) {}
+        if was_storm && !self.is_in_safety_phase() {
+            // The run has turned into a liveness check, whose slices count from now.
+            return;
+        }
+        let Some(progress) = self.run_for(limit, observer) else { return };
         if self.is_checkpoint_due() {
             self.checkpoint = Some(Box::new(self.world.clone()));
         }
-        self.end_slice(progress);
+        self.end_slice(progress, observer);
     }
 
     /// Whether the next slice enters the time that the explanation of a missed deadline analyses.
     fn is_checkpoint_due(&self) -> bool {
         let Phase::Calm(deadline) = self.phase else { return false };
         let horizon = self.world.now() + stalls::LOOK_BACK;
-        self.explains && self.watch.is_none() && (horizon..horizon + SLICE).contains(&deadline)
+        self.explains && (horizon..horizon + SLICE).contains(&deadline) && self.schedule.watch().is_none()
     }
 
     /// Runs to `limit` within the current phase, for callers that inject faults themselves. `None` once it is over.
     pub fn run_to(&mut self, limit: Time) -> Option<Progress> {
+        self.run_for(limit, &mut ())
+    }
+
+    fn run_for(&mut self, limit: Time, observer: &mut dyn Observer) -> Option<Progress> {
         if self.is_over() {
             return None;
         }
@@ -308,32 +325,41 @@ impl Engine {
             None => world.run_until(limit),
         });
         self.firings = firings;
-        self.check_facts(ran)
+        self.check_facts(ran, observer)
     }
 
     /// Takes the facts recorded since the last call. Empty unless the engine is [`Engine::recording`].
     pub fn take_history(&mut self) -> Vec<Observed> {
-        self.history.as_mut().map(std::mem::take).unwrap_or_default()
+        self.history.as_mut().map_or_default(std::mem::take)
     }
 
-    /// Lets the world run handlers. If one of them is unwound, returns how that ends the run.
-    fn run_handlers<T>(&mut self, body: impl FnOnce(&mut World) -> T) -> Result<T, End> {
+    /// Lets the world run handlers. Fails if one of them is unwound.
+    fn run_handlers<T>(&mut self, body: impl FnOnce(&mut World) -> T) -> Result<T, Unwound> {
         let Judge { logs, calls, error_exits, .. } = &mut self.judge;
-        let ran = Records { logs, calls, error_exits }.collect(&mut self.world, self.alarm.clone(), body);
-        ran.map_err(|unwound| {
-            self.judge.interruption = Some(unwound.reason);
-            if unwound.reason == Interruption::Late { End::Late } else { End::Panicked(unwound.caught) }
-        })
+        Records { logs, calls, error_exits }.collect(&mut self.world, self.alarm.clone(), body)
+    }
+
+    fn end_unwound(&mut self, Unwound { reason, caught }: Unwound) {
+        if reason == Interruption::Late {
+            self.phase = Phase::Over(End::Late);
+        } else {
+            self.findings.push(Finding::of_interruption(reason, &caught));
+            self.phase = Phase::Over(End::Panicked(caught));
+        }
+    }
+
+    /// Passes facts that no process has reported to the oracles. They may end the run.
+    pub(crate) fn add_facts(&mut self, facts: Vec<Observed>) {
+        self.facts.extend(facts);
+        self.check_facts(Ok(()), &mut ());
     }
 
     /// Passes the new facts to the oracles. Returns what `ran` holds, or `None` if the run is over.
-    fn check_facts<T>(&mut self, ran: Result<T, End>) -> Option<T> {
+    fn check_facts<T>(&mut self, ran: Result<T, Unwound>, observer: &mut dyn Observer) -> Option<T> {
         self.world.take_facts(&mut self.facts);
         self.judge.note_faults(&self.world);
-        if let Some(copy_oracles) = &mut self.copy_oracles {
-            copy_oracles.observe(&self.facts);
-        }
-        let is_valid = self.facts.iter().all(|fact| self.judge.observe(fact));
+        observer.see(&self.facts);
+        let is_valid = self.judge.observe_all(&self.facts);
         if let Some(history) = &mut self.history {
             history.append(&mut self.facts);
         }
@@ -341,7 +367,7 @@ impl Engine {
         match self.refuse_calls_to_actors().and(ran) {
             // The facts precede any panic, so their violation is reported instead.
             _ if !is_valid => self.phase = Phase::Over(self.end_after_violation()),
-            Err(end) => self.phase = Phase::Over(end),
+            Err(unwound) => self.end_unwound(unwound),
             Ok(ran) => return Some(ran),
         }
         None
@@ -355,7 +381,7 @@ impl Engine {
             Some(loss) if self.is_beyond_budget() => {
                 let damaged = self.scenario.hopeless(self.world.damaged(), &self.core());
                 let why = damaged.unwrap_or_default();
-                self.warnings.push(format!("hopeless: {}, {why}", loss.signature()));
+                self.findings.push(Finding::new(FindingKind::Excuse, format!("hopeless: {}, {why}", loss.signature())));
                 End::Hopeless
             }
             _ => End::Violated,
@@ -367,7 +393,12 @@ impl Engine {
         &self.phase
     }
 
-    /// When the system was healed, if it was. If a copy decided the result, when that copy was healed.
+    /// How the run has ended, once it has.
+    pub fn end(&self) -> Option<&End> {
+        if let Phase::Over(end) = &self.phase { Some(end) } else { None }
+    }
+
+    /// When the system, or the core of a liveness check, was healed.
     pub fn healed_at(&self) -> Option<Time> {
         self.healed.as_ref().map(|world| world.now())
     }
@@ -393,15 +424,15 @@ impl Engine {
         Some(self.slice.unwrap_or((self.world.now() + SLICE).min(deadline)))
     }
 
-    fn is_in_safety_phase(&self) -> bool {
+    pub(crate) fn is_in_safety_phase(&self) -> bool {
         matches!(self.phase, Phase::Storm(_))
     }
 
-    fn is_in_liveness_phase(&self) -> bool {
+    pub(crate) fn is_in_liveness_phase(&self) -> bool {
         matches!(self.phase, Phase::Calm(_))
     }
 
-    fn is_over(&self) -> bool {
+    pub(crate) fn is_over(&self) -> bool {
         matches!(self.phase, Phase::Over(_))
     }
 
@@ -410,63 +441,69 @@ impl Engine {
     }
 
     /// An alarm that grants the time of one more run.
-    fn later_alarm(&self) -> Option<Alarm> {
+    pub(crate) fn later_alarm(&self) -> Option<Alarm> {
         let alarm = self.alarm.clone()?;
         Some(Arc::new(move |runs| alarm(runs + 1)))
     }
 
-    fn is_beyond_budget(&self) -> bool {
+    pub(crate) fn is_beyond_budget(&self) -> bool {
         self.scenario.is_beyond_budget(self.world.damaged())
     }
 
+    /// Says where another run begins, if output or system calls are shown.
+    pub(crate) fn announce(&self, what: &str) {
+        if self.judge.calls.traced_node.is_some() || is_output_shown() {
+            trace(format_args!("--- {what}"));
+        }
+    }
+
     /// Decides whether the phase is over.
-    fn end_slice(&mut self, progress: Progress) {
+    fn end_slice(&mut self, progress: Progress, observer: &mut dyn Observer) {
         self.slice = None;
-        // The copy's oracles are set aside, so that they do not see the run's lists of files in `is_at_rest`.
-        let copy_oracles = self.take_undecided_copy_oracles();
-        let is_up = |deadline: Time| self.world.now() >= deadline || progress == Progress::Idle;
-        match self.phase {
-            _ if progress == Progress::Exhausted => {
-                self.phase = self.end_overtime().unwrap_or(Phase::Over(End::Exhausted));
-            }
-            Phase::Storm(deadline) => {
-                let is_over = match self.storm {
-                    Some(_) => self.is_storm_over(),
-                    // An operator also works on an idle system, so a run with one uses all of its time.
-                    None => is_up(deadline) || (self.world.operator().is_none() && self.judge.is_quiescent()),
-                };
-                if is_over {
-                    self.end_safety_phase();
-                }
-            }
-            Phase::Calm(deadline) => self.end_liveness_slice(is_up(deadline)),
-            Phase::Over(_) => {}
-        }
-        match self.phase {
-            Phase::Over(End::Converged | End::Hopeless) => self.run_copies(),
-            _ => self.copy_oracles = copy_oracles,
+        let (Phase::Storm(deadline) | Phase::Calm(deadline)) = self.phase else { return };
+        let is_time_up = self.world.now() >= deadline || progress == Progress::Idle;
+        if progress == Progress::Exhausted {
+            self.phase = self.end_overtime().unwrap_or(Phase::Over(End::Exhausted));
+        } else if self.is_in_liveness_phase() {
+            let remaining = self.ask_schedule(|schedule, run| schedule.after_healing(run, is_time_up));
+            self.end_liveness_slice(remaining);
+        } else if self.ask_schedule(|schedule, run| schedule.is_storm_over(run, is_time_up)) {
+            self.end_safety_phase(observer);
         }
     }
 
-    fn end_safety_phase(&mut self) {
-        // The copy comes first, because it must keep the faults outside its core.
-        if let Some(check) = self.checks.pop_back().filter(|check| check.at == AT_THE_END) {
-            self.copy_for(&check);
-        }
-        self.checks.clear();
-        self.heal();
+    fn ask_schedule<T>(&mut self, ask: impl FnOnce(&mut dyn Schedule, &mut Engine) -> T) -> T {
+        // The stand-in has no size, so its box costs nothing.
+        let mut schedule = std::mem::replace(&mut self.schedule, Box::new(schedule::FixedLimits));
+        let answer = ask(&mut *schedule, self);
+        self.schedule = schedule;
+        answer
     }
 
-    fn end_liveness_slice(&mut self, is_time_up: bool) {
-        if self.keeps_watching() {
+    fn end_safety_phase(&mut self, observer: &mut dyn Observer) {
+        // The check comes first, because it must keep the faults outside its core.
+        let check = self.checks.pop_back().filter(|check| check.at == AT_THE_END);
+        if !check.is_some_and(|check| self.reach_check(&check, observer)) {
+            self.checks.clear();
+            self.heal();
+        }
+    }
+
+    fn end_liveness_slice(&mut self, remaining: Remaining) {
+        if remaining == Remaining::Busy {
             return;
         }
-        let is_time_up = self.watch.is_some() || (is_time_up && !self.extend_deadline());
         // `is_at_rest` ends the run if the lists of files break an invariant.
         if !self.judge.final_checks.are_open() && self.is_at_rest() && !self.needs_overtime() {
             self.phase = self.finish();
-        } else if !self.is_over() && (is_time_up || self.is_stalled_beyond_budget() || self.is_out_of_patience()) {
-            self.phase = self.end_overtime().unwrap_or_else(|| self.give_up());
+        } else if !self.is_over()
+            && (remaining != Remaining::Some || self.is_stalled_beyond_budget() || self.is_out_of_patience())
+        {
+            let kind = if remaining == Remaining::TooLittle { FindingKind::SlowProgress } else { FindingKind::Stall };
+            match self.end_overtime() {
+                Ok(phase) => self.phase = phase,
+                Err(cause) => self.give_up(kind, cause),
+            }
         }
     }
 
@@ -489,8 +526,8 @@ impl Engine {
         }
         if self.judge.panel.wants_files() {
             let core = self.core();
-            self.facts.extend(core.into_iter().filter_map(|node| self.world.listing(node)));
-            if self.check_facts(Ok(())).is_none() {
+            self.add_facts(core.into_iter().filter_map(|node| self.world.listing(node)).collect());
+            if self.is_over() {
                 return false;
             }
         }
@@ -505,7 +542,7 @@ impl Engine {
 
     /// Runs to the next fork or liveness check up to `limit` and performs it; `false` if there is none. If
     /// both are due at the same moment, the fork comes first.
-    fn perform_next_stop(&mut self, limit: Time) -> bool {
+    fn perform_next_stop(&mut self, limit: Time, observer: &mut dyn Observer) -> bool {
         if !self.is_in_safety_phase() {
             return false;
         }
@@ -518,14 +555,13 @@ impl Engine {
         }
         let Some(check) = self.checks.pop_front_if(|check| check.at <= limit) else { return false };
         if self.run_to(check.at).is_some() {
-            self.copy_for(&check);
+            self.reach_check(&check, observer);
         }
         true
     }
 
-    /// Continues under another seed. Drops the copies made so far, which belong to the original run.
+    /// Continues under another seed.
     pub fn fork(&mut self, seed: u64) {
-        self.copies.clear();
         self.world.reseed(seed);
     }
 
@@ -546,16 +582,10 @@ impl Engine {
         self.world.loosen();
     }
 
-    /// The nodes that are healed at the end: the check's core on a copy, otherwise all.
-    pub fn core(&self) -> BTreeSet<NodeId> {
-        self.check.as_ref().map_or_else(|| self.scenario.all_nodes(), |check| check.core.clone())
-    }
-
     fn heal(&mut self) {
         let core: Vec<NodeId> = self.core().into_iter().collect();
-        if let Err(end) = self.run_handlers(|world| world.heal_core(&core)) {
-            self.phase = Phase::Over(end);
-            return;
+        if let Err(unwound) = self.run_handlers(|world| world.heal_core(&core)) {
+            return self.end_unwound(unwound);
         }
         if self.check.is_some() {
             // A node that stays broken may have the data that they need.
@@ -570,7 +600,7 @@ impl Engine {
         for process in self.world.lost() {
             self.judge.excuse(process);
         }
-        self.round = None;
+        self.schedule.note_healing();
         self.judge.note_healing(self.world.now());
         self.healed = Some(Box::new(self.world.clone()));
         self.phase = Phase::Calm(self.world.now() + self.scenario.limits.liveness);
@@ -582,12 +612,5 @@ impl Engine {
             self.judge.finish();
         }
         Phase::Over(if self.judge.violation().is_some() { End::Violated } else { End::Converged })
-    }
-}
-
-impl Scenario {
-    /// A run that is about to start. It has no liveness checks on copies.
-    pub fn engine(&self, drawn: &Drawn, registry: &Registry) -> Engine {
-        Engine::of(self, drawn, registry)
     }
 }

@@ -20,23 +20,22 @@ impl Engine {
         is_needed
     }
 
-    /// Ends a run that has reached a limit, if it is in overtime.
-    pub(super) fn end_overtime(&mut self) -> Option<Phase> {
-        let (rested, _) = self.rested.take().filter(|_| self.judge.outstanding().is_some())?;
+    /// Ends a run that has reached a limit, if it is in overtime. Otherwise returns why not, if no oracle can say.
+    pub(super) fn end_overtime(&mut self) -> Result<Phase, Option<String>> {
+        let (rested, _) = self.rested.take().filter(|_| self.judge.outstanding().is_some()).ok_or(None)?;
         let recently =
             if self.world.is_idle() { Time::MAX } else { self.world.now() - self.scenario.limits.liveness / 2 };
         if let Some(client) = self.judge.stuck_client(recently).filter(|_| self.healed_at() <= Some(recently)) {
             let name = &node_of(self.world.plan(), client).name;
-            self.judge.stall = Some(format!("{name} is not done, and no longer gets anywhere"));
-            return None;
+            return Err(Some(format!("{name} is not done, and no longer gets anywhere")));
         }
         if !self.judge.converged() {
             if self.judge.working_clients() == 0 {
-                return None;
+                return Err(None);
             }
             // An endless client keeps the oracles busy, and their final checks need a moment of rest.
             self.judge.panel = rested;
         }
-        Some(self.finish())
+        Ok(self.finish())
     }
 }

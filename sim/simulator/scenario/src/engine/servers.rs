@@ -1,23 +1,23 @@
 //! Gives a new run what its servers need: prepared disks, a first start without faults, and restarts that back off.
 //! Servers that are actors cannot be given sockets.
 
-use super::{End, Engine, Phase};
+use super::Engine;
 use crate::draw::setup::Drawn;
 use crate::failure::blame::Blame;
-use crate::failure::panics::{Caught, Interruption};
+use crate::failure::panics::{Caught, Interruption, Unwound};
 use contract::plan::PlanError;
 
 impl Engine {
     /// Ends a run in which a program waits for actors to accept a connection. The stall would look like its own bug.
-    pub(super) fn refuse_calls_to_actors(&mut self) -> Result<(), End> {
+    pub(super) fn refuse_calls_to_actors(&mut self) -> Result<(), Unwound> {
         let Some(message) = self.judge.logs.call_to_actors(self.world.plan()) else { return Ok(()) };
-        self.judge.interruption = Some(Interruption::Failed(Blame::Simulator));
-        Err(End::Panicked(Caught::new(message, self.scenario.path.clone())))
+        let caught = Caught::new(message, self.scenario.path.clone());
+        Err(Unwound { reason: Interruption::Failed(Blame::Simulator), caught })
     }
 
     pub(super) fn prepare_servers(&mut self, drawn: &Drawn) {
         let Engine { scenario, world, .. } = self;
-        if scenario.has_step_command() {
+        if scenario.kind.has_steps() {
             world.aim_faults();
         }
         if scenario.holds_faults(drawn.seed) {
@@ -42,13 +42,13 @@ impl Engine {
                     self.judge.inherit_fact(seen);
                 }
                 if let Some(caught) = &prepared.shortage {
-                    self.judge.interruption = Some(Interruption::Failed(Blame::Machine));
-                    self.phase = Phase::Over(End::Panicked(caught.clone()));
+                    self.end_unwound(Unwound { reason: Interruption::Failed(Blame::Machine), caught: caught.clone() });
                 }
             }
             // Drawing a seed reports this error, so the caller must have changed the scenario since.
             Err(PlanError(message)) => {
-                self.phase = Phase::Over(End::Panicked(Caught::new(message, scenario.path.clone())));
+                let caught = Caught::new(message, scenario.path.clone());
+                self.end_unwound(Unwound { reason: Interruption::Failed(Blame::Program), caught });
             }
         }
     }

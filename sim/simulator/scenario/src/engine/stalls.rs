@@ -92,7 +92,7 @@ fn unanswered(world: &mut World, until: Time, core: &BTreeSet<NodeId>) -> Vec<Un
 
 fn sentence(world: &World, traffic: &Traffic, answered: bool, span: Duration) -> String {
     let name = |process: ProcessId| &*world.plan().processes[process.0 as usize].name;
-    let why = world.obstacle(traffic.from, traffic.to).map_or(String::new(), |why| format!(" ({why})"));
+    let why = world.obstacle(traffic.from, traffic.to).map_or_default(|why| format!(" ({why})"));
     let mut ends = Vec::new();
     if traffic.lost > 0 {
         ends.push(format!("{} lost{why}", traffic.lost));

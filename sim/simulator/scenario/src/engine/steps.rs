@@ -1,7 +1,6 @@
 //! Advances a run event by event, for the debugger and for explanations.
 
 use super::{End, Engine, Phase};
-use crate::draw::liveness::Check;
 use contract::Time;
 
 impl Engine {
@@ -16,8 +15,8 @@ impl Engine {
         self.slice = Some(limit);
         let next = self.world.next_event_at().map_or(limit, |next| next.min(limit));
         // Events in the same nanosecond come before a fork or a check.
-        if next > Time::ZERO && self.perform_next_stop(Time(next.0 - 1)) {
-            return self.switch_to_followed_copy();
+        if next > Time::ZERO && self.perform_next_stop(Time(next.0 - 1), &mut ()) {
+            return;
         }
         // The next event may turn out to be a cancelled timer, and the one after it must not overtake a fork or a check.
         let stop = self.next_stop().filter(|stop| *stop <= limit);
@@ -27,11 +26,10 @@ impl Engine {
         (self.around_steps)(Some(self.world.events() + 1));
         let ran = self.run_handlers(|world| world.step_until(stop.unwrap_or(limit)));
         (self.around_steps)(None);
-        if let Some(Some(progress)) = self.check_facts(ran) {
-            if !self.perform_next_stop(limit) {
-                self.end_slice(progress);
-            }
-            self.switch_to_followed_copy();
+        if let Some(Some(progress)) = self.check_facts(ran, &mut ())
+            && !self.perform_next_stop(limit, &mut ())
+        {
+            self.end_slice(progress, &mut ());
         }
     }
 
@@ -41,23 +39,10 @@ impl Engine {
         Some(self.world.next_event_at().map_or(limit, |next| next.min(limit)))
     }
 
-    /// Makes single steps lead into the copy for `check`, which otherwise runs within the very last step.
-    pub fn heading_for(self, check: Option<Check>) -> Engine {
-        Engine { follows: check, ..self }
-    }
-
-    /// Steps until `events` events are handled, and changes over to the copy for `check` when that is made. Drops the others.
-    pub fn follow(&mut self, check: Option<&Check>, events: u64) {
-        self.follows = check.cloned();
+    /// Steps until `events` events are handled.
+    pub fn step_to(&mut self, events: u64) {
         while self.world.events() < events && !self.is_over() {
             self.step();
-            self.copies.clear();
-        }
-    }
-
-    fn switch_to_followed_copy(&mut self) {
-        if let Some(copy) = self.copies.pop_if(|copy| copy.check == self.follows) {
-            *self = copy;
         }
     }
 }

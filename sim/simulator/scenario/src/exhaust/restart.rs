@@ -194,7 +194,7 @@ impl Crash {
     /// Describes a crash of `disk` with these fates of its unsynced changes.
     pub(super) fn new(disk: &FileSystem, fates: Option<&Fates>, place: &str) -> Crash {
         let what = if fates.is_some() { "power loss" } else { "death of the process" };
-        let changes = fates.map_or_else(Vec::new, |fates| disk.describe(&in_short(fates)));
+        let changes = fates.map_or_default(|fates| disk.describe(&in_short(fates)));
         Crash { place: format!("{what} {place}"), changes }
     }
 

@@ -56,8 +56,7 @@ impl Lessons {
     }
 
     fn add(&mut self, scenario: &Scenario, registry: &Registry, drawn: &Drawn) {
-        let mut engine = scenario.engine(drawn, registry).recording();
-        engine.run_out();
+        let mut engine = crate::run::conclude(scenario.engine(drawn, registry).recording());
         let end = engine.healed_at().unwrap_or(engine.world().now());
         self.busy = self.busy.max(Duration::from_nanos(end.0)).min(scenario.limits.safety);
         self.events += engine.world().events();

@@ -57,7 +57,7 @@ impl Scenario {
         for slot in scenario.movable_faults().into_iter().take(AIMED_MAX) {
             let mut timeline = scenario.timeline(registry, seed, slot, survey.delay)?;
             survey.runs += 1;
-            let may_delay = ranked.is_empty() && scenario.steps.is_some() && scenario.has_executables();
+            let may_delay = ranked.is_empty() && scenario.steps.is_some() && scenario.kind.has_executables();
             for delay in DELAYS.into_iter().filter(|_| may_delay) {
                 if timeline.first_success.is_none() {
                     let later = scenario.timeline(registry, seed, slot, delay)?;
@@ -84,7 +84,7 @@ impl Scenario {
         let mut near = Scenario { strategy: Strategy::Nearby(nth), ..self.sized(seed).into_owned() };
         near.delay(survey.delay);
         // Executables get few runs, and their bugs depend more on the moment of a crash than on the schedule.
-        let (nth, period) = (usize::from(nth), if self.has_executables() { 4 } else { 2 });
+        let (nth, period) = (usize::from(nth), if self.kind.has_executables() { 4 } else { 2 });
         let aimed = nth - nth / period;
         if nth % period == period - 1 || aimed >= 2 * survey.aims.len() {
             near.shift_blindly(Draws { seed: nth as u64 });
@@ -136,7 +136,7 @@ impl Scenario {
         while let Some(next) = engine.next_at() {
             let judge = &engine.judge;
             let is_quiet = next > stored.max(judge.activity.latest) + HORIZON;
-            if next > stored + PATIENCE || is_quiet && (judge.are_clients_done() || !self.has_executables()) {
+            if next > stored + PATIENCE || is_quiet && (judge.are_clients_done() || !self.kind.has_executables()) {
                 break;
             }
             engine.advance();

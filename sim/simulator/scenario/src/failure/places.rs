@@ -300,7 +300,7 @@ pub fn equipment(file: &Path, tool: Tool, is_requested: impl Fn(&Path) -> bool) 
     let mut outermost = None;
     for path in file.ancestors().take_while(|path| *path != package && !is_requested(path)) {
         let name = path.file_name().unwrap_or_default().to_string_lossy();
-        let name = name.trim_end_matches(".rs");
+        let name = name.trim_suffix(".rs");
         let is_exact = matches!((name, tool), ("testing" | "tests", _) | ("planted", Tool::Cover));
         let has_word = match tool {
             Tool::Cover => ["judge", "oracle", "planted", "tests", "workload"].iter().any(|word| name.contains(word)),

@@ -167,7 +167,7 @@ pub(super) fn complete(top: &Section<'_>, scenario: &mut Scenario) {
     let has_steps = scenario.applications().any(|it| it.step.is_some());
     let must_get_ids = |service: &OutsideService| has_steps && service.effects.as_ref().is_none_or(|it| !it.is_empty());
     let is_listed = scenario.lists_received() || scenario.applications().flat_map(|it| &it.outside).any(must_get_ids);
-    let has_test_template = scenario.has_test_template();
+    let has_test_template = scenario.applications().any(|it| it.test_template.is_some());
     let is_named =
         scenario.expect.oracles.iter().any(|name| matches!(*name, "delivery" | "at_least_once" | "delivery_order"));
     for program in scenario.groups.iter_mut().filter_map(|group| group.program.as_mut()) {
@@ -202,7 +202,7 @@ fn check_single_nodes(top: &Section<'_>, scenario: &Scenario) {
             _ => continue,
         };
         let value = top.get("program").and_then(|it| it.get_ref().get(group.role.name)?.get_ref().get(key));
-        reject(top, message.to_owned(), value.map(Placed::span).unwrap_or_default(), help);
+        reject(top, message.to_owned(), value.map_or_default(Placed::span), help);
     }
 }
 

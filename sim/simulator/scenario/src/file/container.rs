@@ -77,7 +77,7 @@ fn entry(section: &Section<'_>, image: &Image) -> Vec<String> {
 
 fn signal_number(written: &str) -> Option<i32> {
     let written = written.to_ascii_uppercase();
-    let number = match written.trim_start_matches("SIG") {
+    let number = match written.trim_prefix("SIG") {
         "" => return signal_number("TERM"),
         "RTMIN" => SIGRTMIN,
         name => match name.strip_prefix("RTMIN+") {

@@ -158,7 +158,7 @@ pub(super) fn read(
     executable.draws = read_draws(section);
     if has_image {
         executable.container = Some(container::read(section, options, bases)?);
-        executable.path = section.name("path").map(|(path, _)| path.into()).unwrap_or_default();
+        executable.path = section.name("path").map_or_default(|(path, _)| path.into());
         return Some(executable);
     }
     executable.other_path = read_path(section, "other_path", bases);

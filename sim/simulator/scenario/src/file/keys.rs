@@ -204,7 +204,7 @@ impl Vocabulary {
 
     /// The noun for one of its names, without an article.
     pub fn noun(self) -> &'static str {
-        self.expected().0.trim_start_matches("an ").trim_start_matches("a ")
+        self.expected().0.trim_prefix("an ").trim_prefix("a ")
     }
 
     /// The names known to this build; empty if they depend on the scenario.

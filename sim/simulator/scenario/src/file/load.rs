@@ -22,8 +22,7 @@ impl Scenario {
                 Ok(scenario)
             }
             Err(error) => {
-                let place =
-                    std::env::current_dir().map_or(String::new(), |folder| format!(" (in {})", folder.display()));
+                let place = std::env::current_dir().map_or_default(|folder| format!(" (in {})", folder.display()));
                 let is_known = registry.defects.iter().any(|defect| defect.scenario == path);
                 let remedy = if is_known { "; run this in the project's top folder" } else { "" };
                 Err(LoadError::Unreadable(format!("cannot read scenario `{path}`{place}: {}{remedy}", error.reason())))

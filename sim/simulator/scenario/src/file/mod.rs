@@ -14,6 +14,7 @@ mod date;
 pub mod executable;
 pub mod fork;
 pub mod keys;
+mod kind;
 pub mod knob;
 mod like;
 mod load;
@@ -41,6 +42,7 @@ pub mod write;
 
 pub use crate::file::diagnostic::{Diagnostic, FileErrors};
 pub use fork::Fork;
+pub use kind::ScenarioKind;
 pub use model::Scenario;
 pub(crate) use model::{EntryKind, FaultEntry, NodeGroup, Program};
 

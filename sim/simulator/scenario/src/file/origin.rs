@@ -69,7 +69,7 @@ pub(super) fn name(path: &str) -> Option<String> {
     let (file, current) = (with_real_folder(path.as_ref())?, std::env::current_dir().ok()?);
     let top = current.ancestors().find(|folder| folder.join(".git").exists()).filter(|top| file.starts_with(top));
     let name = executable::relative(top.unwrap_or(&current), &file)?;
-    Some(name.strip_prefix(".").unwrap_or(&name).to_str()?.replace('\\', "/"))
+    Some(name.trim_prefix(".").to_str()?.replace('\\', "/"))
 }
 
 /// Users move shrunk files, so the path may start at any folder above the file or above the current one. They also copy
@@ -81,7 +81,7 @@ fn find(shrunk: &Path, written: &Path) -> Option<String> {
     let ends = (0..written.iter().count()).map(|skipped| PathBuf::from_iter(written.iter().skip(skipped)));
     let mut candidates = ends.flat_map(|end| folders.iter().map(move |folder| folder.join(&end)));
     let found = with_real_folder(&candidates.find(|file| file.is_file() && !is_shrunk(file))?)?;
-    Some(found.strip_prefix(&current).unwrap_or(&found).to_str()?.to_owned())
+    Some(found.trim_prefix(&current).to_str()?.to_owned())
 }
 
 /// A shrunk file may have the name of its scenario.
@@ -136,7 +136,7 @@ fn read_groups(top: &Section<'_>, scenario: &mut Scenario) {
 }
 
 fn read_expect(top: &Section<'_>, origin: &Scenario) -> Expect {
-    let own = top.section("expect").map_or_else(Expect::default, |section| parse::read_expect(&section));
+    let own = top.section("expect").map_or_default(|section| parse::read_expect(&section));
     let usual = origin.expect.clone();
     Expect {
         oracles: if own.oracles.is_empty() { usual.oracles } else { own.oracles },

@@ -70,7 +70,7 @@ fn read(path: &str, source: &str, file: &DeTable<'_>, top: &Section<'_>) -> Scen
         limits: if is_application { application::usual_limits(top) } else { Limits::default() },
         budget: Budget { damage: vec![0; groups.len()], unsurvivable: false },
         groups,
-        expect: top.section("expect").map_or_else(Expect::default, |section| read_expect(&section)),
+        expect: top.section("expect").map_or_default(|section| read_expect(&section)),
         seed: top.read("seed"),
         seeds: top.read("seeds"),
         forks: read_forks(top),
@@ -81,6 +81,7 @@ fn read(path: &str, source: &str, file: &DeTable<'_>, top: &Section<'_>) -> Scen
     super::secrets::read(top, &mut scenario);
     super::program::read(top, &mut scenario);
     application::complete(top, &mut scenario);
+    scenario.kind = super::ScenarioKind::of(&scenario.groups);
     super::steps::read(top, &mut scenario);
     scenario.migrate();
     scenario

@@ -110,7 +110,7 @@ impl Bundle {
         {
             return Err(Problem::TooLarge(format!("{} MiB for {name}", DOCUMENT_BYTES_MAX >> 20)));
         }
-        if let Some(expected) = stated_digest(name.trim_end_matches(".json")) {
+        if let Some(expected) = stated_digest(name.trim_suffix(".json")) {
             Digest::of(&bytes).verify(&expected, name)?;
         }
         Ok(Some(bytes))

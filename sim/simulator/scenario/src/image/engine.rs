@@ -56,5 +56,5 @@ pub(super) fn is_name(text: &str) -> bool {
 fn complaint(output: &Output) -> String {
     let text = String::from_utf8_lossy(&output.stderr);
     let last = text.lines().map(str::trim).rfind(|line| !line.is_empty());
-    last.map_or_else(|| output.status.to_string(), |line| line.trim_start_matches("Error: ").to_owned())
+    last.map_or_else(|| output.status.to_string(), |line| line.trim_prefix("Error: ").to_owned())
 }

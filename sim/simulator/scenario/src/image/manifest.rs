@@ -165,7 +165,7 @@ pub(super) fn choose(bundle: &Bundle, tag: Option<&str>) -> Result<Manifest, Pro
 fn short(name: &str) -> &str {
     let name =
         ["docker.io/library/", "docker.io/", "localhost/"].iter().find_map(|it| name.strip_prefix(it)).unwrap_or(name);
-    name.strip_suffix(":latest").unwrap_or(name)
+    name.trim_suffix(":latest")
 }
 
 /// Newer archives have both lists. Only the index has all platforms, and only `manifest.json` is sure to have untagged images.

@@ -5,23 +5,20 @@
 pub(crate) mod activity;
 pub(crate) mod causes;
 mod choice;
-mod custody;
-pub(crate) mod final_checks;
-mod listing;
+mod findings;
 mod risk;
 pub(crate) mod setup_warnings;
 pub(crate) mod tested;
 pub mod work;
 
-use crate::failure::panics::Interruption;
+use crate::application::custody::Custody;
+use crate::application::final_checks::FinalChecks;
 use crate::file::Scenario;
 use crate::judge::activity::{Activity, Sign};
 use crate::judge::causes::Causes;
 use crate::judge::choice::{Asked, Choice, DELIVERY};
-use crate::judge::custody::Custody;
-use crate::judge::final_checks::FinalChecks;
 use crate::judge::setup_warnings::SetupWarnings;
-use crate::judge::tested::{Exposure, Finding, Goals, OtherBuilds, Risk, Tested, unread};
+use crate::judge::tested::{Caveat, Exposure, Goals, OtherBuilds, Risk, Tested, unread};
 use crate::judge::work::Work;
 use crate::operator;
 use crate::programs::error_exits::ErrorExit;
@@ -33,12 +30,13 @@ use crate::registry::Registry;
 use contract::fact::Name;
 use contract::history::INVOKE;
 use contract::plan::{Plan, ProcessPlan, RoleKind};
-use contract::{Duration, Observed, ProcessId, Time, Value};
+use contract::{Observed, ProcessId, Time, Value};
 use kernel::World;
 use oracles::alarms::Alarms;
 use oracles::convergence::BEGAN;
 use oracles::skipped::{self, Skipped};
-use oracles::{Assertion, DynOracle, Facts, Panel, Violation, announce_healing, check_spelling, outstanding};
+use oracles::{Assertion, DynOracle, Facts, Panel, ProcessName, ProcessNames, Violation};
+use oracles::{announce_healing, check_spelling, outstanding, with_names};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
@@ -74,13 +72,6 @@ pub struct Judge {
     pub(crate) activity: Activity,
     /// What only the engine can count.
     pub(crate) risk: Risk,
-    /// How long the watch took, once it has ended.
-    pub(crate) watched_for: Option<Duration>,
-    pub(crate) watch_warnings: Vec<String>,
-    /// Why the run has not converged, although no oracle may be waiting.
-    pub(crate) stall: Option<String>,
-    /// Whether all clients were still making progress when their time was up.
-    pub(crate) is_cut_short: bool,
     has_programs: bool,
     /// Only for a scenario with executables.
     setup: Option<SetupWarnings>,
@@ -89,10 +80,6 @@ pub struct Judge {
     pub(crate) calls: CallLog,
     /// The distinct error exits of its servers.
     pub(crate) error_exits: Vec<ErrorExit>,
-    /// Why a handler was unwound, if that ended the run.
-    pub(crate) interruption: Option<Interruption>,
-    /// See [`Verdict::unexplained_stall`](crate::result::Verdict::unexplained_stall).
-    pub(crate) unexplained_stall: Option<String>,
     /// The last output of its programs.
     pub(crate) logs: NodeLogs,
     asked: Asked,
@@ -107,6 +94,11 @@ pub struct Judge {
     /// Frequent kinds move to the front. A search there is faster than one in a map, which compares texts.
     kinds: Vec<Kind>,
     violation: Option<Violation>,
+    /// The process whose fact has shown the violation.
+    violator: Option<ProcessId>,
+    names: ProcessNames,
+    /// The node of each process.
+    nodes: Arc<[String]>,
     /// Whether an oracle was waiting when they were last asked, and has heard nothing since.
     still_waits: bool,
 }
@@ -131,7 +123,7 @@ struct Kind {
 
 impl Judge {
     pub(crate) fn of(scenario: &Scenario, plan: &Plan, registry: &Registry) -> Judge {
-        let has_programs = plan.processes.iter().any(|process| process.blueprint.initial_files().is_some());
+        let has_programs = plan.has_programs();
         let Choice { kinds, asked } = Choice::of(scenario, registry, has_programs);
         let commands = scenario.commands();
         let stepping = scenario.nodes_where(|group, _| group.takes_steps());
@@ -154,17 +146,11 @@ impl Judge {
             final_checks: FinalChecks::new(scenario, plan, kinds.iter().all(|kind| kind.name != DELIVERY)),
             activity: Activity::new(plan.processes.len()),
             risk: Risk::default(),
-            watched_for: None,
-            watch_warnings: Vec::new(),
-            stall: None,
-            is_cut_short: false,
             has_programs,
-            setup: scenario.has_executables().then(|| SetupWarnings::new(scenario, plan)),
+            setup: scenario.kind.has_executables().then(|| SetupWarnings::new(scenario, plan)),
             host_files: HostFiles::default(),
             calls: CallLog::new(scenario.strict_roles()),
             error_exits: Vec::new(),
-            interruption: None,
-            unexplained_stall: None,
             logs: NodeLogs::default(),
             asked,
             excused: BTreeSet::new(),
@@ -174,6 +160,9 @@ impl Judge {
             working: BTreeSet::new(),
             kinds: Vec::new(),
             violation: None,
+            violator: None,
+            names: process_names(plan),
+            nodes: plan.processes.iter().map(|process| plan.nodes[process.node.0 as usize].name.clone()).collect(),
             still_waits: false,
         }
     }
@@ -190,6 +179,15 @@ impl Judge {
 
     /// Processes the next fact; `false` once an invariant is broken. Later facts are ignored.
     pub fn observe(&mut self, seen: &Observed) -> bool {
+        self.observe_all(std::slice::from_ref(seen))
+    }
+
+    /// Like [`Judge::observe`], for several facts.
+    pub(crate) fn observe_all(&mut self, facts: &[Observed]) -> bool {
+        facts.is_empty() || with_names(&Arc::clone(&self.names), || facts.iter().all(|seen| self.see(seen)))
+    }
+
+    fn see(&mut self, seen: &Observed) -> bool {
         if self.violation.is_some() {
             return false;
         }
@@ -231,7 +229,19 @@ impl Judge {
         if kind.count == 1 && self.violation.is_none() {
             self.violation = check_spelling(&self.panel, seen).err();
         }
+        if self.violation.is_some() {
+            self.violator = Some(seen.process).filter(|process| (process.0 as usize) < self.nodes.len());
+        }
         self.violation.is_none()
+    }
+
+    /// Takes over what the programs of a liveness check have met, on which this run's result depends.
+    pub(crate) fn inherit_from_copy(&mut self, copy: &Judge) {
+        self.calls.add_copy(&copy.calls);
+        for exit in &copy.error_exits {
+            exit.clone().add_to(&mut self.error_exits);
+        }
+        self.logs.inherit(&copy.logs);
     }
 
     /// If the violation is the loss of a step, adds the role that has lost it to the signature.
@@ -272,7 +282,7 @@ impl Judge {
     pub(crate) fn note_healing(&mut self, at: Time) {
         if self.violation.is_none() {
             self.still_waits = false;
-            self.violation = announce_healing(&mut self.panel, at).err();
+            self.violation = with_names(&self.names, || announce_healing(&mut self.panel, at)).err();
         }
     }
 
@@ -339,30 +349,29 @@ impl Judge {
         tested.goals.clone_from(&self.goals);
         tested.other_builds.clone_from(&self.other_builds);
         warnings.extend(self.logs.warning().into_iter().chain(self.final_checks.early_failures()));
-        warnings.extend(self.watch_warnings.iter().cloned());
         tested.risk.clone_from(&self.risk);
         let has_executables = self.setup.is_some();
-        let finding = |is_gap: bool, text: String| if is_gap { Finding::Gap(text) } else { Finding::Warning(text) };
+        let caveat = |is_gap: bool, text: String| if is_gap { Caveat::Gap(text) } else { Caveat::Warning(text) };
         if !self.asked.has_names {
             // Assertions and exit codes are checks too. But an executable reports operations to have them checked.
             let is_gap = has_executables && self.work.actions().next().is_some();
-            tested.note_if_idle(finding(is_gap, ONLY_CONVERGENCE.to_owned()));
+            tested.note_if_idle(caveat(is_gap, ONLY_CONVERGENCE.to_owned()));
         }
         let ignored = self.kinds.iter().filter(|kind| kind.readers.is_empty());
         for complaint in ignored.clone().filter_map(|kind| unread::kind(&kind.name, self.has_programs)) {
-            tested.note_unread(finding(self.has_programs, complaint));
+            tested.note_unread(caveat(self.has_programs, complaint));
         }
         let reported = ignored.filter(|kind| !kind.is_from_host).map(|kind| &*kind.name);
         for complaint in unread::omitted(&self.asked.omitted, reported) {
-            tested.note_unread(Finding::Gap(complaint));
+            tested.note_unread(Caveat::Gap(complaint));
         }
         let actions = self.work.actions().filter(|_| self.has_programs);
         for complaint in actions.filter_map(|action| unread::action(action, &self.panel.names())) {
             // Another oracle may check the same operations by other facts.
-            tested.note_unread(finding(tested.is_idle(), complaint));
+            tested.note_unread(caveat(tested.is_idle(), complaint));
         }
         if let Some(skipped) = self.skipped() {
-            tested.note_unread(Finding::Gap(skipped.to_string()));
+            tested.note_unread(Caveat::Gap(skipped.to_string()));
         }
         (tested, warnings)
     }
@@ -376,14 +385,6 @@ impl Judge {
         Skipped::among(&self.work.actions_beside(skipped::is_known), &self.panel, false)
     }
 
-    /// Why the violation proves nothing, if an unknown operation may have caused it.
-    pub(crate) fn doubts(&self) -> Option<Vec<String>> {
-        let violation = self.violation()?;
-        let skipped = self.skipped().filter(|skipped| skipped.may_explain(violation))?;
-        let misnamed = self.misnamed().map(str::to_owned);
-        Some([skipped.to_string()].into_iter().chain(misnamed).chain([Skipped::doubt(violation)]).collect())
-    }
-
     /// Takes a fact of the set-up. An assertion that held there tests nothing about this run.
     pub(crate) fn inherit_fact(&mut self, seen: &Observed) {
         match Assertion::read(&seen.mark) {
@@ -395,7 +396,7 @@ impl Judge {
     /// Checks what must hold at quiescence. Call it once, when the system has converged.
     pub fn finish(&mut self) {
         if self.violation.is_none() {
-            self.violation = self.panel.finish().and_then(|()| self.alarms.finish()).err();
+            self.violation = with_names(&self.names, || self.panel.finish().and_then(|()| self.alarms.finish())).err();
         }
     }
 
@@ -433,6 +434,19 @@ impl Judge {
     pub fn coverage(&self) -> BTreeMap<Name, u64> {
         self.kinds.iter().map(|kind| (kind.name.clone(), kind.count)).collect()
     }
+}
+
+fn process_names(plan: &Plan) -> ProcessNames {
+    let name = |(number, process): (usize, &ProcessPlan)| ProcessName {
+        process: process.name.clone(),
+        // A program is the only process of its node.
+        client: if process.is_program() {
+            plan.nodes[process.node.0 as usize].name.clone()
+        } else {
+            number.to_string()
+        },
+    };
+    plan.processes.iter().enumerate().map(name).collect()
 }
 
 impl Scenario {

@@ -46,6 +46,9 @@ impl Judge {
 
     /// Counts what a simulated run of executables has put at risk, once it has ended.
     pub(crate) fn count_risk(&mut self, scenario: &Scenario, plan: &Plan, is_disturbed: bool) {
+        if self.setup.is_none() {
+            return;
+        }
         let mut risk = Risk {
             expects_crashes: self.exposure.expects_crashes,
             jobs: self.final_checks.jobs_under_faults().filter(|_| is_disturbed),
@@ -67,7 +70,7 @@ impl Judge {
     fn usage(&self, scenario: &Scenario, server: ProcessId) -> Usage {
         let contacts = self.logs.contacts().find(|(process, _)| *process == server).map(|(_, contacts)| contacts);
         let is_checked = self.final_checks.runs_on(server) || self.activity.sign(server) > Sign::None;
-        let expects_work = contacts.is_some_and(|it| it.has_offered()) || (scenario.has_step_command() && !is_checked);
+        let expects_work = contacts.is_some_and(|it| it.has_offered()) || (scenario.kind.has_steps() && !is_checked);
         match self.logs.has_got_work(server) || self.clients.contains(&server) {
             true => Usage::Worked,
             false if expects_work && self.has_clients() && !scenario.faults.is_empty() => Usage::Idle,

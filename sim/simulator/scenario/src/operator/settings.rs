@@ -77,7 +77,7 @@ impl Operator {
     /// Returns the configuration that was in use.
     fn switch_to(&mut self, next: Configuration, job: &Job, world: &mut World) -> Configuration {
         for Change { group, knob, value } in next.changes(&self.configuration) {
-            let nodes = self.scenario.members().nth(group).map(|(_, nodes)| nodes).unwrap_or_default();
+            let nodes = self.scenario.members().nth(group).map_or_default(|(_, nodes)| nodes);
             job.report_each(world, &nodes, &mark!("operator.reconfigured", knob = knob, value = value));
         }
         std::mem::replace(&mut self.configuration, next)

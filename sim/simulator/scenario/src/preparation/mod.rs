@@ -35,7 +35,8 @@ impl Scenario {
         let key = Key { groups: keys.collect(), date: self.date() };
         let entry = self.prepared.entry(&key);
         let result = entry.get_or_init(|| {
-            let cluster = Scenario { groups: groups.to_vec(), ..self.clone() };
+            let cluster =
+                Scenario { groups: groups.to_vec(), kind: crate::file::ScenarioKind::of(groups), ..self.clone() };
             let slot = cache::Slot::of(&cluster, &key);
             if let Some(prepared) = slot.as_ref().and_then(cache::Slot::load) {
                 return Ok(Arc::new(prepared));

@@ -86,16 +86,16 @@ impl Scenario {
         }
         let mut engine = self.checked_engine(registry, drawn);
         engine.explains = false;
-        engine.known_failure.clone_from(&failure.signature);
+        engine.known_failure = failure.signature().map(str::to_owned);
         engine.world_mut().begin_disk_experiment(experiment);
         let Finished { verdict, world, .. } = self.finish(drawn.seed, run(engine));
         // One missing sync shows as a damaged entry or as a missing one, so any complaint of the same oracle counts.
-        let is_alike = (verdict.exit, &verdict.oracle) == (failure.exit, &failure.oracle)
-            && (verdict.oracle.is_some() || verdict.signature == failure.signature);
+        let is_alike = (verdict.exit(), verdict.oracle()) == (failure.exit(), failure.oracle())
+            && (verdict.oracle().is_some() || verdict.signature() == failure.signature());
         if is_alike {
             world.used_weaknesses().map(Rerun::Fails)
         } else {
-            (verdict.is_reproducible() && verdict.blame.is_none_or(|it| it == Blame::Program))
+            (verdict.is_reproducible() && verdict.blame().is_none_or(|it| it == Blame::Program))
                 .then_some(Rerun::FailureIsGone)
         }
     }

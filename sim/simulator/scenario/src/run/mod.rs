@@ -1,23 +1,31 @@
 //! Runs one seed of a scenario in the simulator.
 
+mod conclusion;
+mod confirmation;
+mod control;
+mod copies;
 pub(crate) mod disk_diagnosis;
 pub(crate) mod rehearsal;
 pub(crate) mod transcripts;
 
+use crate::application::schedule::FollowsWork;
 use crate::draw::setup::Drawn;
+use crate::engine::schedule::{FixedLimits, Schedule};
 use crate::engine::{End, Ended, Engine};
-use crate::failure::exit::Exit;
 use crate::file::{FaultEntry, Scenario};
 use crate::judge::Judge;
 use crate::programs::node_logs::node_of;
 use crate::registry::Registry;
 use crate::units::{show_roughly, show_span};
-use crate::verdict::Verdict;
-use contract::Time;
+use crate::verdict::finding::{Finding, FindingKind};
+use crate::verdict::{LIVE, Verdict};
 use contract::history::INVOKE;
 use contract::plan::{NodePlan, PlanError};
 use contract::time::nanos;
+use contract::{Duration, Time};
 use kernel::{FaultKind, World};
+
+pub use conclusion::{conclude, conclude_begun, conclude_observed};
 pub use oracles::memoizing;
 
 /// The entry of [`Verdict::coverage`] that counts the operations that were open while a fault was active.
@@ -57,6 +65,8 @@ pub struct Finished {
     pub world: World,
     /// The oracles and what they have seen.
     pub judge: Judge,
+    /// How it ended.
+    pub end: End,
 }
 
 impl Scenario {
@@ -68,14 +78,22 @@ impl Scenario {
 
     /// Runs drawn settings, with liveness checks.
     pub fn run_drawn(&self, registry: &Registry, drawn: &Drawn) -> Finished {
-        self.finish(drawn.seed, self.checked_engine(registry, drawn).run())
+        self.finish(drawn.seed, conclude(self.checked_engine(registry, drawn)).ended())
     }
 
     /// Like [`Scenario::run_drawn`], for a run that is compared with another: see [`World::keep_details`].
     pub fn run_with_details(&self, registry: &Registry, drawn: &Drawn) -> Finished {
         let mut engine = self.checked_engine(registry, drawn);
         engine.world_mut().keep_details();
-        self.finish(drawn.seed, engine.run())
+        self.finish(drawn.seed, conclude(engine).ended())
+    }
+
+    /// A run that is about to start. It has no liveness checks.
+    pub fn engine(&self, drawn: &Drawn, registry: &Registry) -> Engine {
+        let sized = self.sized(drawn.seed).into_owned();
+        let schedule: Box<dyn Schedule> =
+            if self.kind.has_executables() { Box::new(FollowsWork::new(&sized, drawn)) } else { Box::new(FixedLimits) };
+        Engine::new(sized, drawn, registry, schedule)
     }
 
     /// Prepares a run of drawn settings, with liveness checks.
@@ -87,10 +105,8 @@ impl Scenario {
 
     /// Builds the verdict of a run that has ended.
     pub fn finish(&self, seed: u64, ended: Ended) -> Finished {
-        let Ended { world, mut judge, end, setting, healed_at, waits, warnings, .. } = ended;
-        if self.has_executables() {
-            judge.count_risk(self, world.plan(), world.fault_counts().iter().any(|(_, count)| count.fired > 0));
-        }
+        let Ended { world, mut judge, end, healed_at, findings, circumstances, watched_for, .. } = ended;
+        judge.count_risk(self, world.plan(), world.fault_counts().iter().any(|(_, count)| count.fired > 0));
         let measured = Verdict {
             virtual_time: world.now().0,
             time_under_faults: time_under_faults(&world, healed_at.unwrap_or(world.now())),
@@ -100,83 +116,87 @@ impl Scenario {
             points: crate::verdict::Points::of(&world),
             ..Verdict::default()
         };
-        let mut verdict = Verdict::judged(measured, self, seed, &end, &judge).named(world.plan());
+        let mut verdict = Verdict::judged(measured, self, seed, &end, &judge, findings);
         // A crash may have undone the facts of some operations that the world has counted.
         let under_faults = world.operations_under_faults().min(verdict.coverage.get(INVOKE).copied().unwrap_or(0));
         // Readers of the coverage rely on every entry having been seen.
         if under_faults > 0 {
             verdict.coverage.insert(UNDER_FAULTS.into(), under_faults);
         }
-
-        if let End::Panicked(_) = end {
-            // Events are recorded before their handlers run, so the last one belongs to the handler that panicked.
-            let last = world.last_events(1);
-            verdict
-                .facts
-                .extend(last.iter().map(|line| format!("while {} handled event {}", line.process, line.event)));
-        }
-        verdict.facts.extend(setting.into_iter().chain(waits));
+        locate_failure(&mut verdict, &end, &world, &judge, watched_for);
+        verdict.extend(circumstances);
         if end == End::NotConverged && !blame_restart_loops(&mut verdict, &world, &judge) {
-            verdict.facts.extend(time_limit(&world, healed_at, &judge));
+            verdict.extend(time_limit(&world, healed_at, watched_for).map(Finding::detail));
         }
         if matches!(end, End::NotConverged | End::Exhausted | End::Late) {
-            verdict.facts.extend(judge.logs.missed_ports(world.plan()));
-            verdict.facts.extend(judge.logs.last_lines(world.plan()));
+            verdict.extend(judge.logs.missed_ports(world.plan()).into_iter().map(Finding::detail));
+            verdict.extend(judge.logs.last_lines(world.plan()).into_iter().map(Finding::detail));
         } else {
-            verdict.warnings.extend(judge.logs.notices());
+            verdict.extend(Finding::each(FindingKind::Warning, judge.logs.notices()));
         }
-        if let Some(why) = why_unrepeatable(self, &world, &judge) {
-            if !verdict.failed() {
-                verdict.exit = Exit::Vacuous;
-            }
-            verdict.facts.push(why.clone());
-            verdict.unrepeatable = Some(why);
-        }
-        // An excused loss ends a run early, and a fix may end that of a saved failure before its last fault.
-        if !verdict.failed() && !verdict.excused && !self.is_saved_run(seed) {
-            for sentence in missed_faults(self, seed, &world) {
-                verdict.exit = Exit::Vacuous;
-                verdict.facts.push(sentence);
-            }
-        }
+        verdict.extend(why_unrepeatable(self, &world, &judge));
         if !verdict.failed() {
+            // An excused loss ends a run early, and a fix may end that of a saved failure before its last fault.
+            if !verdict.is_excused() && !self.is_saved_run(seed) {
+                verdict.extend(Finding::each(FindingKind::MissedFault, missed_faults(self, seed, &world)));
+            }
             verdict.idle_faults = idle_faults(self, &world);
         }
-        verdict.excuses.clone_from(&warnings);
-        verdict.warnings.splice(0..0, warnings);
         verdict.hide(&self.mask());
-        Finished { verdict, world, judge }
+        Finished { verdict, world, judge, end }
     }
 }
 
-fn why_unrepeatable(scenario: &Scenario, world: &World, judge: &Judge) -> Option<String> {
+/// Says in which event a handler has panicked, or how late in the watch a violation was seen.
+fn locate_failure(verdict: &mut Verdict, end: &End, world: &World, judge: &Judge, watched_for: Option<Duration>) {
+    if let End::Panicked(_) = end {
+        // Events are recorded before their handlers run, so the last one belongs to the handler that panicked.
+        for line in world.last_events(1) {
+            if let Some(process) = world.plan().processes.iter().find(|process| *process.name == *line.process) {
+                verdict.locate_failure(&world.plan().nodes[process.node.0 as usize].name, line.event);
+            }
+            verdict.extend([Finding::detail(format!("while {} handled event {}", line.process, line.event))]);
+        }
+    } else if let (End::Violated, Some(violation), Some(time)) = (end, judge.violation(), watched_for)
+        && verdict.failed()
+    {
+        let time = show_roughly(time);
+        verdict.extend([Finding::detail(match violation.loss && judge.final_checks.has_listed() {
+            true => format!("{}, even {time} after the faults and the last step", judge.final_checks.absence()),
+            false => format!("that was seen {time} after the faults and the last step"),
+        })]);
+    }
+}
+
+fn why_unrepeatable(scenario: &Scenario, world: &World, judge: &Judge) -> Option<Finding> {
     let is_declared = |role| {
         let program = scenario.groups.iter().find(|it| it.role.name == role).and_then(|it| it.program.as_ref());
         program.is_some_and(|it| it.options.busy_waits == Some(true))
     };
     let mut nodes = judge.logs.unproved_loops().map(|process| node_of(world.plan(), process));
     let NodePlan { name, role, .. } = nodes.find(|node| !is_declared(node.role))?;
-    Some(format!(
+    let message = format!(
         "this run may not repeat: a long loop of {name} was interrupted, and a faster machine might finish it; \
          call `sched_yield` in it, or set `program.{role}.busy_waits = true` if only another thread can end it"
-    ))
+    );
+    Some(Finding::new(FindingKind::Unrepeatable, message).on(name))
 }
 
 /// Names a stall after a server that cannot start, and returns whether there is one.
 fn blame_restart_loops(verdict: &mut Verdict, world: &World, judge: &Judge) -> bool {
-    let mut facts = Vec::new();
+    let mut findings = Vec::new();
     // A liveness check leaves some nodes broken on purpose.
     for (process, count) in world.restart_loops().into_iter().filter(|(process, _)| !judge.excused.contains(process)) {
         let Some(failure) = judge.logs.failure(process) else { continue };
         let NodePlan { name, role, .. } = node_of(world.plan(), process);
-        if let (Some(oracle), Some(invariant), []) = (&verdict.oracle, &verdict.invariant, &facts[..]) {
-            verdict.signature = Some(format!("{oracle}/{invariant}: {role} cannot start: {}", failure.shape()));
+        if let (Some(oracle), []) = (verdict.oracle(), &findings[..]) {
+            verdict.name_failure(format!("{oracle}/{LIVE}: {role} cannot start: {}", failure.shape()), Some(LIVE));
         }
-        facts.push(format!("{name} cannot start: it has failed {count} times in a row, with {}", failure.status));
-        facts.extend(failure.reasons.iter().map(|line| format!("  {line}")));
+        let message = format!("{name} cannot start: it has failed {count} times in a row, with {}", failure.status);
+        findings.push(Finding { quote: failure.reasons.clone(), ..Finding::detail(message).on(name) });
     }
-    let has_loop = !facts.is_empty();
-    verdict.facts.splice(0..0, facts);
+    let has_loop = !findings.is_empty();
+    verdict.lead_with(findings);
     has_loop
 }
 
@@ -208,13 +228,12 @@ fn idle_faults(scenario: &Scenario, world: &World) -> Vec<usize> {
 }
 
 /// Names the limit that ended a run of programs. Unlike a workload of actors, a program is not sized to fit into it.
-fn time_limit(world: &World, healed_at: Option<Time>, judge: &Judge) -> Option<String> {
-    let has_programs = world.plan().processes.iter().any(|process| process.blueprint.initial_files().is_some());
+fn time_limit(world: &World, healed_at: Option<Time>, watched_for: Option<Duration>) -> Option<String> {
     let time = show_roughly(world.now().since(healed_at?));
-    let key = if judge.watched_for.is_some() { "watch" } else { "liveness" };
+    let key = if watched_for.is_some() { "watch" } else { "liveness" };
     let sentence =
         format!("the run ended {time} after healing; if the programs only need longer, raise `limits.{key}`");
-    (has_programs && !world.is_idle()).then_some(sentence)
+    (world.plan().has_programs() && !world.is_idle()).then_some(sentence)
 }
 
 /// For how many nanoseconds at least one fault was active. Healing ends them all.

@@ -2,10 +2,10 @@
 
 use crate::engine::{Alarm, End};
 use crate::failure::exit::Exit;
-use crate::file::Scenario;
+use crate::file::{Scenario, ScenarioKind};
 use crate::programs::node_logs::node_of;
 use crate::registry::Registry;
-use crate::run::{Finished, Keep};
+use crate::run::Finished;
 use crate::units::show_roughly;
 use contract::history::{COMPLETE, INVOKE};
 use contract::plan::PlanError;
@@ -26,23 +26,16 @@ pub enum Rehearsal {
 impl Scenario {
     /// Runs the scenario without faults, and with nothing drawn that could be unusual.
     pub fn rehearse(&self, registry: &Registry, alarm: Option<Alarm>) -> Result<Rehearsal, PlanError> {
-        let mut calm = self.fault_free();
-        (calm.swarm.faults, calm.swarm.knobs, calm.swarm.capacities, calm.swarm.safety) = (false, false, false, false);
-        let mut engine = calm.engine(&calm.draw(0, Keep::LITTLE.trace, false)?, registry);
-        (engine.alarm, engine.explains) = (alarm, false);
-        let ended = engine.run();
-        let end = ended.end.clone();
-        let run = calm.finish(0, ended);
-        if run.verdict.exit == Exit::Infrastructure {
-            return Ok(Rehearsal::Impossible(run.verdict.facts));
+        let mut usual = self.clone();
+        (usual.swarm.faults, usual.swarm.knobs, usual.swarm.capacities, usual.swarm.safety) =
+            (false, false, false, false);
+        let run = usual.control_run(registry, 0, alarm)?;
+        if run.verdict.exit() == Exit::Infrastructure {
+            return Ok(Rehearsal::Impossible(run.verdict.lines()));
         }
-        let causes = causes(&run, &end, self);
+        let causes = causes(&run, self);
         if causes.is_empty() {
-            return Ok(if run.verdict.failed() {
-                Rehearsal::Failed(run.verdict.facts.clone())
-            } else {
-                Rehearsal::Passed
-            });
+            return Ok(if run.verdict.failed() { Rehearsal::Failed(run.verdict.lines()) } else { Rehearsal::Passed });
         }
         let gaps = run.verdict.unsimulated.iter().map(|gap| format!("not simulated: {gap}")).collect();
         let (logs, plan) = (&run.judge.logs, run.world.plan());
@@ -53,8 +46,8 @@ impl Scenario {
 }
 
 /// Names what has not started, or has never worked.
-fn causes(Finished { verdict, world, judge }: &Finished, end: &End, scenario: &Scenario) -> Vec<String> {
-    let (liveness, has_test_template) = (scenario.limits.liveness, scenario.has_test_template());
+fn causes(Finished { verdict, world, judge, end }: &Finished, scenario: &Scenario) -> Vec<String> {
+    let (liveness, has_test_template) = (scenario.limits.liveness, scenario.kind == ScenarioKind::TestTemplate);
     let name = |process: ProcessId| &node_of(world.plan(), process).name;
     let count = |kind: &str| verdict.coverage.get(kind).copied().unwrap_or(0);
     let missing = judge.logs.missing_files().map(|(process, file)| {

@@ -42,7 +42,7 @@ impl Verdict {
         if !self.tested.is_empty() {
             object["tested"] = self.tested.to_json();
         }
-        object["exit"] = self.exit.code().into();
+        object["exit"] = self.exit().code().into();
         object["replay"] = self.replay().into();
         object
     }

@@ -2,12 +2,15 @@
 
 pub(crate) mod disk_needs;
 mod ending;
+pub mod finding;
 mod json;
+mod keys;
 mod points;
 pub mod stored_run;
 pub mod token;
 
 pub use json::{hex, seconds};
+pub use keys::Findings;
 pub use points::Points;
 
 use crate::failure::blame::Blame;
@@ -16,16 +19,15 @@ use crate::file::mask::Mask;
 use crate::file::stamp::Stamp;
 use crate::file::{Fork, Strategy, fork};
 use crate::judge::tested::Tested;
-use crate::legible;
 use crate::program;
 use crate::programs::error_exits::ErrorExit;
 use crate::programs::host_files;
 use crate::programs::host_inputs::HostInput;
 use crate::programs::system_calls::Unsimulated;
 use crate::verdict::disk_needs::DiskNeeds;
+use crate::verdict::finding::{Effect, Finding, FindingKind, Outcome};
 use crate::verdict::token::Token;
 use contract::fact::Name;
-use contract::plan::Plan;
 use kernel::{FaultCount, FaultKind};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
@@ -62,25 +64,13 @@ pub struct Verdict {
     /// What the strategy found with this seed, if one chose the run.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub explored: Option<Explored>,
-    /// How it ended.
-    #[serde(rename = "verdict")]
-    pub exit: Exit,
-    /// Identifies failures of the same kind.
-    pub signature: Option<String>,
-    /// The oracle that found the failure, or that was still waiting.
-    pub oracle: Option<String>,
-    /// The invariant that is broken.
-    pub invariant: Option<String>,
-    /// The facts, one sentence per line.
-    pub facts: Vec<String>,
-    /// The events that carried the facts.
-    pub evidence: Vec<u64>,
+    /// What it has found, which decides how it ended.
+    #[serde(flatten)]
+    pub findings: Findings,
     /// The oracles that judged nothing in a run that passed.
     pub idle: Vec<Name>,
     /// The number of facts that each oracle could not decide, where there were any.
     pub undecided: BTreeMap<Name, u64>,
-    /// Warnings: for example, a run that did not converge and could not have.
-    pub warnings: Vec<String>,
     /// How much time passed in the run, in nanoseconds; seconds in JSON, exact up to a hundred days.
     #[serde(with = "json::seconds")]
     pub virtual_time: u64,
@@ -106,24 +96,6 @@ pub struct Verdict {
     /// What the failure needs from its disk, once [`crate::Scenario::diagnose_disk`] has found that out.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub disk: Option<DiskNeeds>,
-    /// Whose fault the failure is; `None` if the run has not failed.
-    #[serde(default)]
-    pub blame: Option<Blame>,
-    /// Whether the run lost data or did not finish, and was excused because no system could have recovered.
-    #[serde(default)]
-    pub excused: bool,
-    /// Those of the warnings that say why the run, or one of its liveness checks, was excused.
-    #[serde(default, skip_serializing_if = "Vec::is_empty")]
-    pub excuses: Vec<String>,
-    /// In a run that did not converge, the oracles that wait too, beside the one that reports it.
-    #[serde(default, skip_serializing_if = "Vec::is_empty")]
-    pub also_waiting: Vec<String>,
-    /// Describes a stall that may be a bug, or the effect of an extreme knob. Such a run is inconclusive.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub unexplained_stall: Option<String>,
-    /// Why a faster machine might have another run with this seed. Such a run does not pass.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub unrepeatable: Option<String>,
     /// The positions of the faults that had no effect, among those whose kind another entry has too. Empty if the run failed.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub idle_faults: Vec<usize>,
@@ -151,71 +123,144 @@ pub struct Explored {
     pub states: Vec<u64>,
 }
 
+impl Extend<Finding> for Verdict {
+    fn extend<T: IntoIterator<Item = Finding>>(&mut self, findings: T) {
+        self.findings.list.extend(findings);
+    }
+}
+
 impl Verdict {
+    /// All that the run has found, in the order in which reports print it.
+    pub fn findings(&self) -> &[Finding] {
+        &self.findings.list
+    }
+
+    /// How it ended.
+    pub fn exit(&self) -> Exit {
+        Outcome::of(self.findings()).exit
+    }
+
+    /// Whose fault the failure is; `None` if the run has not failed.
+    pub fn blame(&self) -> Option<Blame> {
+        Outcome::of(self.findings()).blame
+    }
+
+    /// Whether the run lost data or did not finish, and was excused because no system could have recovered.
+    pub fn is_excused(&self) -> bool {
+        Outcome::of(self.findings()).is_excused
+    }
+
+    /// The first finding that fails the run.
+    pub fn failure(&self) -> Option<&Finding> {
+        self.findings.failures().next()
+    }
+
+    /// Identifies failures of the same kind.
+    pub fn signature(&self) -> Option<&str> {
+        self.findings.signature.as_deref()
+    }
+
+    /// The oracle that found the failure, or the first one that was still waiting.
+    pub fn oracle(&self) -> Option<&str> {
+        self.findings.oracles().next()
+    }
+
+    /// The invariant that is broken.
+    pub fn invariant(&self) -> Option<&str> {
+        self.findings.invariant.as_deref()
+    }
+
+    /// The events that show a violation.
+    pub fn evidence(&self) -> &[u64] {
+        self.findings.evidence()
+    }
+
+    /// The lines of the findings that explain the result.
+    pub fn lines(&self) -> Vec<String> {
+        self.findings.lines()
+    }
+
+    /// The lines of the other findings.
+    pub fn warnings(&self) -> Vec<String> {
+        self.findings.warnings()
+    }
+
     /// The oracle that caught the failure, or else the word for its verdict. Each oracle that waits has caught a stall,
     /// so that is `expected` if it is among them.
     pub fn caught_by<'a>(&'a self, expected: Option<&'a str>) -> &'a str {
-        let waiting = expected.filter(|expected| self.also_waiting.iter().any(|oracle| oracle == expected));
-        waiting.or(self.oracle.as_deref()).unwrap_or(self.exit.word())
+        let waiting = self.findings.oracles().find(|oracle| Some(*oracle) == expected);
+        waiting.or(self.oracle()).unwrap_or(self.exit().word())
     }
 
     /// The result as a word or two in capitals.
     pub fn headline(&self) -> String {
-        match self.blame {
-            Some(blame) => blame.headline(self.exit),
-            None if self.excused && self.exit == Exit::Passed => "EXCUSED".to_owned(),
-            None => self.exit.headline(),
+        match Outcome::of(self.findings()) {
+            Outcome { exit, blame: Some(blame), .. } => blame.headline(exit),
+            Outcome { exit: Exit::Passed, is_excused: true, .. } => "EXCUSED".to_owned(),
+            Outcome { exit, .. } => exit.headline(),
         }
     }
 
     /// Whether the seed alone decides this result, and neither real time nor the state of this machine.
     pub fn is_reproducible(&self) -> bool {
-        !self.is_late() && !matches!(self.exit, Exit::NotDeterministic | Exit::Infrastructure)
+        !self.is_late() && !matches!(self.exit(), Exit::NotDeterministic | Exit::Infrastructure)
     }
 
-    /// The same verdict with readable facts: see `legible`.
-    pub fn named(mut self, plan: &Plan) -> Verdict {
-        if matches!(self.exit, Exit::Violated | Exit::NotConverged) {
-            for fact in &mut self.facts {
-                if fact.starts_with("convergence waits: ") {
-                    *fact = legible::with_named_clients(fact, plan);
-                }
-                *fact = legible::named(fact, plan);
-            }
+    /// Gives the failure its signature, and names the invariant that it breaks.
+    pub fn name_failure(&mut self, signature: String, invariant: Option<&str>) {
+        (self.findings.signature, self.findings.invariant) = (Some(signature), invariant.map(str::to_owned));
+    }
+
+    /// Puts findings before all others.
+    pub(crate) fn lead_with(&mut self, findings: Vec<Finding>) {
+        self.findings.list.splice(0..0, findings);
+    }
+
+    /// Says where a panic was, once the run knows.
+    pub(crate) fn locate_failure(&mut self, node: &str, event: u64) {
+        if let Some(failure) = self.findings.list.iter_mut().find(|it| matches!(it.kind.effect(), Effect::Fails(..))) {
+            (failure.nodes, failure.events) = (vec![node.to_owned()], vec![event]);
         }
-        self
     }
 
     /// Hides secrets in the texts that quote what programs have printed.
     pub(crate) fn hide(&mut self, mask: &Mask) {
-        if let Some(signature) = &mut self.signature {
-            mask.apply_to_summary(signature, &self.facts);
+        let lines = self.lines();
+        if let Some(signature) = &mut self.findings.signature {
+            mask.apply_to_summary(signature, &lines);
         }
-        mask.apply(self.facts.iter_mut().chain(&mut self.warnings));
+        for Finding { message, shape, ids, quote, .. } in &mut self.findings.list {
+            if let Some(shape) = shape {
+                mask.apply_to_summary(shape, &lines);
+            }
+            mask.apply([message].into_iter().chain(ids).chain(quote));
+        }
         mask.apply(self.error_exits.iter_mut().flat_map(|exit| &mut exit.output));
     }
 
-    /// The verdict of a run that differed when it was repeated.
-    pub fn not_deterministic(self, difference: Vec<String>) -> Verdict {
+    /// The verdict of a run that differed when it was repeated. It keeps only the warnings of the first run.
+    #[must_use]
+    pub fn not_deterministic(mut self, difference: Vec<String>) -> Verdict {
         // An actor must be deterministic by itself, whereas it is the simulator's job to make an executable so.
-        let blame = if self.host_files.is_some() { Blame::Simulator } else { Blame::Program };
-        Verdict {
-            exit: Exit::NotDeterministic,
-            signature: Some(DIFFERS.to_owned()),
-            oracle: None,
-            invariant: None,
-            facts: difference,
-            blame: Some(blame),
-            excused: false,
-            disk: None,
-            also_waiting: Vec::new(),
-            ..self
+        let kind = if self.host_files.is_some() { FindingKind::Divergence } else { FindingKind::Nondeterminism };
+        self.findings.list.retain(|finding| finding.kind.effect() == Effect::Warns);
+        let mut lines = difference.into_iter();
+        self.extend([Finding::new(kind, lines.next().unwrap_or_else(|| DIFFERS.to_owned()))]);
+        self.extend(lines.map(Finding::detail));
+        self.name_failure(DIFFERS.to_owned(), None);
+        Verdict { disk: None, ..self }
+    }
+
+    /// Drops the doubts about this run, because other runs have tested what it missed.
+    pub fn withdraw_doubts(&mut self) {
+        if self.exit() == Exit::Vacuous {
+            self.findings.list.retain(|finding| finding.kind.effect() == Effect::Warns);
         }
     }
 
     /// Whether the run was ended because it took too much real time. Such a result is not reproducible.
     pub fn is_late(&self) -> bool {
-        self.signature.as_deref() == Some(TOO_LONG)
+        self.findings.of_kind(FindingKind::TimeLimit).next().is_some()
     }
 
     /// The kinds of fault that took effect.
@@ -228,9 +273,9 @@ impl Verdict {
         self.faults.iter().any(|(kind, count)| *kind == FaultKind::PowerLoss && count.fired > 0)
     }
 
-    /// Records what the failure needs from its disk, also among the facts.
+    /// Records what the failure needs from its disk, also among the findings.
     pub fn add_disk_needs(&mut self, needs: Option<DiskNeeds>) {
-        self.facts.extend(needs.iter().flat_map(DiskNeeds::lines));
+        self.extend(needs.iter().flat_map(DiskNeeds::lines).map(Finding::detail));
         self.disk = needs;
     }
 
@@ -242,7 +287,7 @@ impl Verdict {
 
     /// Whether something is wrong with the system under test, or with the simulator.
     pub fn failed(&self) -> bool {
-        !matches!(self.exit, Exit::Passed | Exit::Vacuous)
+        self.failure().is_some()
     }
 
     /// A digest of the path and the contents of each file of this machine that the run has read.
@@ -259,7 +304,7 @@ impl Verdict {
             strategy: self.strategy,
             aim: self.aim.clone(),
             forks: self.forks.clone(),
-            signature: self.signature.as_deref().map(Token::digest),
+            signature: self.signature().map(Token::digest),
             fingerprint: self.fingerprint.unwrap_or(0),
             stamp: self.stamp.unwrap_or(Stamp::CURRENT),
             host_files: None,

@@ -50,14 +50,14 @@ impl StoredRun {
     /// Says that the simulator has been corrected, and what to do. Empty unless an earlier simulator stored this run,
     /// and `now` is that run with another end.
     pub fn notice(&self, now: &Verdict) -> Vec<String> {
-        let was_stopped = now.is_late() || now.blame == Some(Blame::Machine);
+        let was_stopped = now.is_late() || now.blame() == Some(Blame::Machine);
         let is_comparable = self.stamp < Stamp::CURRENT && now.seed == self.seed && !was_stopped;
         let Some(difference) = self.difference(now).filter(|_| is_comparable) else { return Vec::new() };
         let versions = format!("behaviour {} then, {} now", self.stamp, Stamp::CURRENT);
         let mut lines = vec![format!(
             "the simulator has been corrected since this run was stored ({versions}), which may be why {difference}"
         )];
-        if self.signature.is_some() && self.signature == now.signature.as_deref().map(Token::digest) {
+        if self.signature.is_some() && self.signature == now.signature().map(Token::digest) {
             return lines;
         }
         let first = self.seed.min(u64::MAX - NEARBY_SEEDS);
@@ -71,13 +71,13 @@ impl StoredRun {
 
     fn difference(&self, now: &Verdict) -> Option<String> {
         let missed = self.reached.iter().find(|fact| !now.coverage.contains_key(fact.as_str()));
-        let difference = match (self.signature, now.signature.as_deref().map(Token::digest), missed) {
+        let difference = match (self.signature, now.signature().map(Token::digest), missed) {
             (Some(before), Some(now), _) if before != now => "it fails in another way",
             (None, Some(_), _) => "it fails",
             (_, None, Some(fact)) => return Some(format!("it does not reach {fact}")),
             (Some(_), None, None) => "it no longer fails",
             _ if self.fingerprint.is_some_and(|before| now.fingerprint != Some(before)) => "its events differ",
-            _ if self.fingerprint.is_none() && now.exit == Exit::Vacuous => "it is inconclusive",
+            _ if self.fingerprint.is_none() && now.exit() == Exit::Vacuous => "it is inconclusive",
             _ => return None,
         };
         Some(difference.to_owned())

@@ -20,6 +20,7 @@ pub use timeline::{Moment, Target, Timeline};
 use command::{count, target};
 use contract::plan::PlanError;
 use scenario::engine::Phase;
+use scenario::run::conclude;
 use scenario::{Exit, Registry, Scenario, Verdict};
 
 /// Maximum number of events that can be listed. To see earlier ones, go back.
@@ -31,6 +32,8 @@ pub struct Debugger {
     seed: u64,
     /// The run with its history.
     pub timeline: Timeline,
+    /// The verdict of `stormproof run`, which holds until the user intervenes.
+    verdict: Verdict,
 }
 
 /// The result of a command.
@@ -43,16 +46,14 @@ pub struct Answer {
 }
 
 impl Debugger {
-    /// Opens a run at its start. If it fails in a healed copy, the steps lead into that copy.
+    /// Opens a run at its start. The steps lead to the run that decides the verdict, such as a healed copy.
     /// Fails only if the scenario's plan cannot be built.
     pub fn new(scenario: &Scenario, registry: &Registry, seed: u64) -> Result<Debugger, PlanError> {
         let drawn = scenario.draw(seed, LISTED, true)?;
-        let mut ahead = scenario.checked_engine(registry, &scenario.draw(seed, 1, false)?);
-        if !ahead.checks.is_empty() {
-            ahead.run_out();
-        }
-        let timeline = Timeline::new(scenario.checked_engine(registry, &drawn).heading_for(ahead.check));
-        Ok(Debugger { scenario: scenario.clone(), seed, timeline })
+        let deciding = conclude(scenario.checked_engine(registry, &scenario.draw(seed, 1, false)?));
+        let timeline = Timeline::new(scenario.checked_engine(registry, &drawn).along(deciding.route()));
+        let verdict = scenario.finish(seed, deciding.ended()).verdict;
+        Ok(Debugger { scenario: scenario.clone(), seed, timeline, verdict })
     }
 
     /// Executes one line. If the line is wrong, returns the reason and changes nothing.
@@ -101,13 +102,16 @@ impl Debugger {
 
     /// The exit code that `stormproof run` would return; passed while the run is not over.
     pub fn exit(&self) -> Exit {
-        self.verdict().map_or(Exit::Passed, |verdict| verdict.exit)
+        self.verdict().map_or(Exit::Passed, |verdict| verdict.exit())
     }
 
     /// The verdict, once the run is over.
     fn verdict(&self) -> Option<Verdict> {
         let engine = &self.timeline.here.engine;
         let over = matches!(engine.phase(), Phase::Over(_));
-        over.then(|| self.scenario.finish(self.seed, engine.clone().run()).verdict)
+        over.then(|| match self.timeline.acts.is_empty() {
+            true => self.verdict.clone(),
+            false => self.scenario.finish(self.seed, engine.clone().ended()).verdict,
+        })
     }
 }

@@ -56,8 +56,8 @@ pub fn standing(debugger: &Debugger) -> Vec<String> {
     let world = timeline.here.engine.world();
     let mut lines = vec![position(debugger)];
     if let Some(verdict) = debugger.verdict() {
-        lines.extend(verdict.signature.iter().map(|signature| format!("  {signature}")));
-        lines.extend(verdict.facts.iter().map(|fact| format!("  {fact}")));
+        lines.extend(verdict.signature().iter().map(|signature| format!("  {signature}")));
+        lines.extend(verdict.lines().iter().map(|fact| format!("  {fact}")));
     }
     lines.extend(world.last_events_in_brief(1).iter().map(|line| format!("  {}", event(line))));
     let name = |process: ProcessId| world.plan().processes.get(process.0 as usize).map_or("?", |it| &it.name);

@@ -269,7 +269,7 @@ fn steps(scenario: &Scenario, registry: &Registry, drawn: &Drawn, effects: bool)
         kernel::Origin::default()
     });
     let course = Course::abridged(scenario, registry, &drawn);
-    let mut engine = scenario.checked_engine(registry, &drawn);
+    let mut engine = course.start(scenario, registry, &drawn);
     if !effects {
         engine.around_steps = |event| tracer::moment(&event.map_or(ORACLES.to_owned(), |event| event.to_string()));
     }
@@ -315,11 +315,11 @@ fn trial(
         tracer::limit(slice_max);
         !slice_max.is_zero() && tracer::processor_time().saturating_sub(begun) > time_max
     }));
-    let verdict = scenario.finish(seed, engine.run()).verdict;
+    let verdict = scenario.finish(seed, run::conclude(engine).ended()).verdict;
     let took = tracer::processor_time().saturating_sub(begun);
-    let is_stalled = verdict.exit == Exit::NotConverged;
+    let is_stalled = verdict.exit() == Exit::NotConverged;
     let mut facts = verdict.coverage.clone();
     // It tells when the faults came, not what the code did.
     facts.remove(run::UNDER_FAULTS);
-    Some(Trial { signature: verdict.signature.clone(), is_stalled, events: verdict.events, took, facts })
+    Some(Trial { signature: verdict.signature().map(str::to_owned), is_stalled, events: verdict.events, took, facts })
 }

@@ -57,7 +57,7 @@ impl Recording {
             path: scenario.path.clone(),
             text: scenario.stamped_text(text),
             seed,
-            signature: verdict.signature.clone(),
+            signature: verdict.signature().map(str::to_owned),
             fingerprint: world.fingerprint(),
             events: world.events(),
             samples: Samples::of(scenario, &world, kept.div_ceil(SAMPLES_MAX).next_power_of_two()),

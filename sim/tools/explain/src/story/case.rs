@@ -88,7 +88,7 @@ impl<'a> Case<'a> {
     /// Whether a fact of this event is likely to be one behind the verdict: it shares a value with it.
     pub fn is_cited(&self, event: usize, fact: &str) -> bool {
         let is_evidence = self.run.has_evidence() && self.slice.evidence.contains(&event);
-        is_evidence && !tokens(fact).is_disjoint(&tokens(&self.run.verdict.facts.join(" ")))
+        is_evidence && !tokens(fact).is_disjoint(&tokens(&self.run.verdict.lines().join(" ")))
     }
 }
 

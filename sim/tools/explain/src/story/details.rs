@@ -33,7 +33,7 @@ pub(super) fn text_with_replay(report: &Report, story: &[String], replay: &str) 
 fn write_report(out: &mut Formatter<'_>, report: &Report, story: &[String]) -> fmt::Result {
     let run = &report.failing;
     writeln!(out, "{}", report.sentence)?;
-    for fact in &run.verdict.facts {
+    for fact in run.verdict.lines() {
         writeln!(out, "  {fact}")?;
     }
     if let Some(about) = report.about {

@@ -99,7 +99,7 @@ fn first_slots(
         return slots;
     }
     // A sentence may say `request 3` for the field `id`.
-    let last = run.verdict.evidence.last().and_then(|number| run.index(*number));
+    let last = run.verdict.evidence().last().and_then(|number| run.index(*number));
     let fields = mentions.all().filter(|(_, it)| own.contains(&it.value) && is_field(&it.slot));
     let best = fields.min_by_key(|(item, _)| Some(item.event) != last);
     best.map_or_default(|(_, it)| named(&mentions.slots[it.slot].word))

@@ -112,7 +112,7 @@ impl Story {
         if is_stall {
             story.repeats = repeats::repeats(course.end.world_mut(), &report.failing);
         }
-        story.is_application = scenario.has_shell_commands();
+        story.is_application = scenario.kind.is_application();
         let ranked = rank::ranked(&story.case(report));
         story.trail = Trail::new(&story.case(report), &ranked);
         let deciding = report.passing.as_ref().and_then(|passing| trail::deciding_fault(&report.failing, &passing.run));

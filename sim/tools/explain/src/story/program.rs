@@ -200,8 +200,7 @@ fn weight(case: &Case<'_>, index: usize, it: WatchedEffect<'_>, suspects: &BTree
 
 /// Whether a fact only repeats that a step has begun or ended, in a failure that is not about such facts.
 fn is_bookkeeping(case: &Case<'_>, kind: &str) -> bool {
-    let is_about_effects =
-        matches!(case.run.verdict.oracle.as_deref(), Some("delivery" | "at_least_once" | "assertions"));
+    let is_about_effects = matches!(case.run.verdict.oracle(), Some("delivery" | "at_least_once" | "assertions"));
     is_about_effects && (kind == "delivery.sent" || kind.starts_with("history.") || kind.starts_with("workload."))
 }
 

@@ -258,7 +258,7 @@ impl Case<'_> {
     /// The evidence, the faults, and the events that have a value which the verdict names.
     fn roots(&self, interest: &[f64], values: &[Values], rarity: &Rarity<'_>) -> Vec<f64> {
         let Case { run, slice, .. } = self;
-        let named = tokens(&run.verdict.facts.join(" "));
+        let named = tokens(&run.verdict.lines().join(" "));
         let mut roots = vec![0.0; run.events.len()];
         for (index, event) in run.events.iter().enumerate().filter(|(index, _)| slice.holds(*index)) {
             let shared = named.iter().filter(|it| values[index].has(it));

@@ -38,7 +38,7 @@ impl Subject {
     pub fn of(run: &Run, end: &Engine) -> Subject {
         let named = match end.judge.violation() {
             Some(violation) => violation.subject.as_deref().cloned(),
-            None if run.verdict.oracle.is_some() => end.judge.panel.awaited(),
+            None if run.verdict.oracle().is_some() => end.judge.panel.awaited(),
             None => None,
         };
         if let Some((field, value)) = named {
@@ -46,9 +46,9 @@ impl Subject {
             return Subject { operation: named.asserted_operation(run), ..named };
         }
         let is_general = |name: &str| oracles::all().iter().chain(oracles::optional()).any(|kind| kind.name == name);
-        match run.verdict.facts.first() {
-            Some(sentence) if !run.verdict.oracle.as_deref().is_some_and(is_general) => {
-                Subject::guessed(sentence, &run.nodes)
+        match run.verdict.findings().iter().find(|it| it.kind.effect() != scenario::Effect::Warns) {
+            Some(finding) if !run.verdict.oracle().is_some_and(is_general) => {
+                Subject::guessed(&finding.message, &run.nodes)
             }
             _ => Subject::default(),
         }
@@ -78,8 +78,8 @@ impl Subject {
 
     /// An assertion need not name an operation, but it is most likely about the latest one.
     fn asserted_operation(&self, run: &Run) -> Option<usize> {
-        let until = run.verdict.evidence.last().copied().unwrap_or(u64::MAX);
-        let is_assertion = run.verdict.oracle.as_deref() == Some(oracles::assertions().name);
+        let until = run.verdict.evidence().last().copied().unwrap_or(u64::MAX);
+        let is_assertion = run.verdict.oracle() == Some(oracles::assertions().name);
         let last_sender = |is_wanted: &dyn Fn(&str) -> bool| {
             let sends = |deed: &Deed| matches!(deed, Deed::Fact { kind, text } if kind == SENT && is_wanted(text));
             run.events.iter().rposition(|it| it.number <= until && it.effects.iter().any(|effect| sends(&effect.deed)))

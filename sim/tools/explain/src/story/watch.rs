@@ -88,7 +88,7 @@ fn from_repetition(
 ) -> Vec<Watched> {
     let mut drawn = crate::course::quiet(drawn);
     drawn.settings.narrate = true;
-    let mut engine = scenario.checked_engine(registry, &drawn);
+    let mut engine = course.start(scenario, registry, &drawn);
     engine.world_mut().keep_notes(run.left_out + 1..run.left_out + 1 + run.events.len() as u64);
     let mut pasts = vec![Past::default(); run.processes.len()];
     let (mut all, mut noted) = (Vec::new(), 0);
@@ -96,10 +96,10 @@ fn from_repetition(
         let is_program = is_hosted(&drawn.plan, event);
         let actor = event.process.filter(|_| is_handler(event) && event.number >= first && !is_program);
         if let Some(process) = actor.filter(|process| pasts[*process].last.is_none()) {
-            engine.follow(course.check(), event.number - 1);
+            engine.step_to(event.number - 1);
             pasts[process].last = view(engine.world(), process).filter(|_| event.what != What::Boot);
         }
-        engine.follow(course.check(), event.number);
+        engine.step_to(event.number);
         let watched = actor.map(|process| pasts[process].advance(event, view(engine.world(), process)));
         all.push(Watched { is_program, ..watched.unwrap_or_default() });
         if engine.world().events() >= event.number {
@@ -122,7 +122,7 @@ fn from_repetition(
 
 /// Decodes the packets, and finds the subject's other names and its events.
 fn follow(all: &mut [Watched], run: &Run, subject: &mut Subject, panel: &Panel) {
-    let oracle = panel.names().iter().position(|name| Some(*name) == run.verdict.oracle.as_deref());
+    let oracle = panel.names().iter().position(|name| Some(*name) == run.verdict.oracle());
     let kinds = BTreeSet::from_iter(all.iter().flat_map(|watched| &watched.facts).map(|fact| fact.kind.clone()));
     let judged = Vec::from_iter(kinds.iter().filter(|kind| oracle.is_none_or(|it| panel.readers(kind).contains(&it))));
     conversations::annotate(all, run, subject);

@@ -76,7 +76,7 @@ impl Session<'_, '_> {
 /// Each commit runs its own checks, so a better check looks like a new bug.
 fn note_changed_checks(session: &mut Session<'_, '_>, scenario: &Scenario, commit: &str) {
     let changed = checkout::git(&["diff", "--name-only", "--no-relative", &format!("{commit}^"), commit]);
-    let (Ok(mut changed), Ok(top), true) = (changed, checkout::top(), scenario.has_executables()) else { return };
+    let (Ok(mut changed), Ok(top), true) = (changed, checkout::top(), scenario.kind.has_executables()) else { return };
     let checks = [named::scenario_files(scenario), named::of_checks(scenario)].concat();
     changed.retain(|file| checks.contains(&top.join(file)));
     if !changed.is_empty() {

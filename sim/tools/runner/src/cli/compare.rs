@@ -69,8 +69,8 @@ pub fn compare(session: &mut Session<'_, '_>, args: CompareArgs) -> Outcome {
             write_file(&file, lines.as_bytes())?;
         }
     }
-    let worst = columns.iter().map(|it| &it.verdict).min_by_key(|it| (!it.failed(), it.exit == Exit::Passed));
-    Ok(worst.map_or(Exit::Passed, |verdict| verdict.exit))
+    let worst = columns.iter().map(|it| &it.verdict).min_by_key(|it| (!it.failed(), it.exit() == Exit::Passed));
+    Ok(worst.map_or(Exit::Passed, |verdict| verdict.exit()))
 }
 
 fn print(session: &mut Session<'_, '_>, columns: &[Column; 3]) {
@@ -85,7 +85,7 @@ fn print(session: &mut Session<'_, '_>, columns: &[Column; 3]) {
     for action in real.measured.latencies.keys() {
         row(&format!("{action}: median, 99 %"), &|it| {
             let times = it.measured.latencies.get(action);
-            times.map_or(String::new(), |times| format!("{}, {}", rounded(times.median), rounded(times.p99)))
+            times.map_or_default(|times| format!("{}, {}", rounded(times.median), rounded(times.p99)))
         });
     }
     row("failed or given up", &|it| it.measured.unsuccessful.to_string());
@@ -100,7 +100,7 @@ fn print(session: &mut Session<'_, '_>, columns: &[Column; 3]) {
     for column in columns {
         console.say(format!("{}:", column.name));
         show::end(console, "  ", &column.verdict);
-        console.say_all(column.verdict.blame.map(|blame| format!("    {}", blame.line())));
+        console.say_all(column.verdict.blame().map(|blame| format!("    {}", blame.line())));
     }
     for model in models {
         for line in model.measured.differences(&real.measured) {

@@ -67,7 +67,7 @@ fn replay_crashes(session: &mut Session<'_, '_>, base: &BaseRun<'_>, token: &str
     let verdict = &replayed.finished.verdict;
     if json {
         session.console.say(verdict.object());
-        return Ok(verdict.exit);
+        return Ok(verdict.exit());
     }
     let trace = replayed.finished.world.trace();
     session.console.say_all(around(&trace, &replayed.events).iter().map(determinism::line));
@@ -81,7 +81,7 @@ fn replay_crashes(session: &mut Session<'_, '_>, base: &BaseRun<'_>, token: &str
     }
     show::verdict(session.console, verdict, &trace);
     session.say_command("replay: ", &base.command(&points));
-    Ok(verdict.exit)
+    Ok(verdict.exit())
 }
 
 /// The events from shortly before the first crash until shortly after the last.

@@ -160,9 +160,8 @@ fn row(found: &Detection, defect: &DefectInfo) -> String {
     let Search { strategy, ranges, .. } = &found.search;
     let by = found.first_by.keys().map(String::as_str).collect::<Vec<_>>().join(", ");
     let by = found.chance_max.map_or(by, |chance| format!("no oracle: a seed has a chance below {chance:.1e}"));
-    let seeds = [found.seeds_median, found.seeds_p90].map(|it| it.map_or(String::new(), |it| it.to_string()));
-    let time =
-        [found.processor_median, found.processor_p90].map(|it| it.map_or(String::new(), |it| format!("{it:.3}")));
+    let seeds = [found.seeds_median, found.seeds_p90].map(|it| it.map_or_default(|it| it.to_string()));
+    let time = [found.processor_median, found.processor_p90].map(|it| it.map_or_default(|it| format!("{it:.3}")));
     let name = name(found, defect);
     let hits = ranges - found.missed;
     let (size, took) = shrunk(found).unwrap_or_default();

@@ -70,7 +70,7 @@ impl Dependency {
     }
 
     fn git(url: &str, rev: Option<&str>) -> Dependency {
-        let pinned = rev.map_or_else(String::new, |rev| format!(", rev = {}", Value::from(rev)));
+        let pinned = rev.map_or_default(|rev| format!(", rev = {}", Value::from(rev)));
         let keys = format!("git = {}{pinned}", Value::from(url));
         let about = format!("the framework at {url}");
         Dependency { keys, about, files: BTreeMap::new() }

@@ -84,7 +84,7 @@ pub fn explain(session: &mut Session<'_, '_>, args: &ExplainArgs) -> Outcome {
         let story = Story::new(&report, &scenario, session.registry, &drawn);
         write_file(path, json!(story.transcript(&report)).to_string().as_bytes())?;
         session.console.say(story.json(&report));
-        return Ok(report.failing.verdict.exit);
+        return Ok(report.failing.verdict.exit());
     }
     let mut report = report(session, args, &scenario, &drawn)?;
     let mut story = Story::new(&report, &scenario, session.registry, &drawn);
@@ -122,7 +122,7 @@ pub fn explain(session: &mut Session<'_, '_>, args: &ExplainArgs) -> Outcome {
             session.console.say(format!("replay: {}", report.failing.verdict.replay()));
         }
     }
-    Ok(report.failing.verdict.exit)
+    Ok(report.failing.verdict.exit())
 }
 
 /// The report, with the experiments that the outputs show. Prints the verdict before those.
@@ -134,8 +134,8 @@ fn report(
 ) -> Result<Report, Error> {
     let report = Report::without_passing(scenario, session.registry, drawn);
     if !args.text && !args.json {
-        session.console.say_as(show::tone(report.failing.verdict.exit), &report.sentence);
-        session.console.say_all(report.failing.verdict.facts.iter().map(|fact| format!("  {fact}")));
+        session.console.say_as(show::tone(report.failing.verdict.exit()), &report.sentence);
+        session.console.say_all(report.failing.verdict.lines().iter().map(|fact| format!("  {fact}")));
     }
     let tick = |nth: u64| {
         if session.console.live && nth.is_multiple_of(8) {
@@ -145,7 +145,7 @@ fn report(
     let mut report = report.with_passing(scenario, session.registry, drawn, None, tick);
     let guesses = args.guess || locate::is_requested();
     // That search takes hundreds of runs, each of which would start its executables anew.
-    if guesses || (args.text || args.json) && !scenario.has_executables() {
+    if guesses || (args.text || args.json) && !scenario.kind.has_executables() {
         report = report.with_deciding_event(scenario, session.registry, drawn);
     }
     if !guesses {

@@ -35,7 +35,7 @@ pub fn history(session: &mut Session<'_, '_>, args: &HistoryArgs) -> Outcome {
     let (scenario, seed) = session.chosen(&args.run)?;
     let drawn = scenario.draw(seed, Keep::LITTLE.trace, Keep::LITTLE.narrate);
     let drawn = drawn.map_err(Error::usage)?;
-    let mut ended = scenario.checked_engine(session.registry, &drawn).recording().run();
+    let mut ended = scenario::run::conclude(scenario.checked_engine(session.registry, &drawn).recording()).ended();
     let mut facts = std::mem::take(&mut ended.history);
     if let Some(at) = ended.healed_at {
         facts.insert(facts.partition_point(|seen| seen.at <= at), healing(at));
@@ -56,7 +56,11 @@ pub fn history(session: &mut Session<'_, '_>, args: &HistoryArgs) -> Outcome {
         Some(path) => write_file(path, &text)?,
         None => session.console.say_all(String::from_utf8_lossy(&text).lines()),
     }
-    let signature = verdict.signature.as_ref().map_or(String::new(), |signature| format!(": {signature}"));
-    session.console.note(format!("seed {seed} {}{signature}; {}", verdict.exit.label(), counted(facts.len(), "fact")));
+    let signature = verdict.signature().map_or_default(|signature| format!(": {signature}"));
+    session.console.note(format!(
+        "seed {seed} {}{signature}; {}",
+        verdict.exit().label(),
+        counted(facts.len(), "fact")
+    ));
     Ok(Exit::Passed)
 }

@@ -339,7 +339,7 @@ impl Session<'_, '_> {
         let (exit, text) = match error {
             Error::Usage(why) => (Exit::Usage, format!("error: {why}")),
             Error::NotBuilt(why) => {
-                let remedy = self.omitted.as_ref().map(Omitted::remedy).unwrap_or_default();
+                let remedy = self.omitted.as_ref().map_or_default(Omitted::remedy);
                 (Exit::Usage, format!("error: {why}\n{remedy}"))
             }
             Error::Infrastructure(why) => (Exit::Infrastructure, format!("error: {why}")),
@@ -359,11 +359,11 @@ fn listen_for_interrupt() -> Result<Interrupt, Error> {
 /// The folder of a failure stands for its smallest scenario, or else for its token. A file with a token stands for that.
 /// Any other text stays as it is.
 fn stored_run(what: &str) -> String {
-    let minimal = Path::new(what).join(search::sweep::findings::MINIMAL);
+    let minimal = Path::new(what).join(search::sweep::first_failure::MINIMAL);
     if minimal.is_file() {
         return minimal.to_string_lossy().into_owned();
     }
-    let files = [Path::new(what).join(search::sweep::findings::TOKEN), what.into()];
+    let files = [Path::new(what).join(search::sweep::first_failure::TOKEN), what.into()];
     let text = files.iter().find(|file| file.is_file()).and_then(|file| input::read(file).ok());
     text.as_deref().map(str::trim).filter(|text| Token::is_one(text)).unwrap_or(what).to_owned()
 }

@@ -56,7 +56,7 @@ fn list(program: &Command, columns: usize) -> String {
     let style = program.get_styles().get_literal();
     let line = |name: &&str| {
         let command = commands.iter().find(|it| it.get_name() == *name)?;
-        let about = command.get_about().map(ToString::to_string).unwrap_or_default();
+        let about = command.get_about().map_or_default(ToString::to_string);
         let summary = hanging(about.lines().next().unwrap_or_default().trim_end_matches('.'), width + 4, columns);
         Some(format!("\n  {style}{name:width$}{style:#}  {summary}"))
     };

@@ -69,7 +69,7 @@ impl Status {
     fn line(&self, elapsed: Duration) -> String {
         let by_runs = self.planned.map(|planned| self.runs as f64 / planned.max(1) as f64);
         let by_time = self.limit.map(|limit| elapsed.div_duration_f64(limit));
-        let cells = by_runs.into_iter().chain(by_time).reduce(f64::max).map_or(String::new(), |done| {
+        let cells = by_runs.into_iter().chain(by_time).reduce(f64::max).map_or_default(|done| {
             let full = (done.min(1.0) * CELLS as f64) as usize;
             format!("{}{} ", "█".repeat(full), "░".repeat(CELLS - full))
         });
@@ -126,7 +126,7 @@ impl Watcher for Progress<'_, '_> {
         if let Some(bar) = &self.bar {
             bar.remark(failures.unwrap_or_else(|| "no failure so far".to_owned()));
         } else {
-            let failures = failures.map_or(String::new(), |failures| format!(", {failures}"));
+            let failures = failures.map_or_default(|failures| format!(", {failures}"));
             self.pace.tell(self.console, || format!("{}{}{failures}", status.count(), status.estimate(elapsed)));
         }
     }

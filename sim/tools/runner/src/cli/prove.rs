@@ -45,7 +45,7 @@ pub fn prove(session: &mut Session<'_, '_>, args: &ProveArgs) -> Outcome {
     };
     let before = checkout::commit(&args.before).map_err(Error::usage)?;
     args.build.check(&scenario).map_err(Error::usage)?;
-    let runs = args.runs.unwrap_or(if scenario.has_executables() { COSTLY_RUNS } else { USUAL_RUNS });
+    let runs = args.runs.unwrap_or(if scenario.kind.has_executables() { COSTLY_RUNS } else { USUAL_RUNS });
     let own = scenario.run(session.registry, seed, Keep::LITTLE).map_err(Error::usage)?.verdict;
     let loose = loosened(session, &scenario)?;
     let ProveArgs { before: before_name, reviewed, crashes, build, .. } = args;

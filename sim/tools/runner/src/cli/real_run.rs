@@ -48,7 +48,7 @@ impl Ready<'_> {
         let console = &mut *session.console;
         let outcome = self.real.run(&self.job(), &mut judge, &mut |line| console.note(line));
         let report = outcome.map_err(Error::infrastructure)?;
-        Ok((verdict(&self.scenario, self.drawn.seed, &mut judge, &report).named(&self.drawn.plan), report))
+        Ok((verdict(&self.scenario, self.drawn.seed, &mut judge, &report), report))
     }
 }
 
@@ -63,7 +63,7 @@ pub fn run(session: &mut Session<'_, '_>, args: RealArgs, json: bool) -> Outcome
     let (verdict, report) = ready.run(session)?;
     if json {
         session.console.say(verdict.object());
-        return Ok(verdict.exit);
+        return Ok(verdict.exit());
     }
     show::verdict(session.console, &verdict, &[]);
     for skipped in &report.skipped {
@@ -73,7 +73,7 @@ pub fn run(session: &mut Session<'_, '_>, args: RealArgs, json: bool) -> Outcome
     arguments.extend(args.engine.iter().flat_map(|engine| ["--engine".to_owned(), engine.to_string()]));
     let command = session.secrets.command(&arguments);
     session.say_command("replay: ", &command);
-    Ok(verdict.exit)
+    Ok(verdict.exit())
 }
 
 /// Runs one process of the plan.

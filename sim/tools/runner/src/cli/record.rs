@@ -30,7 +30,7 @@ pub fn failure(
         return Ok(());
     }
     let Verdict { seed, fingerprint, strategy, ref aim, ref forks, .. } = *verdict;
-    let expected = Expected { seed, signature: verdict.signature.as_deref(), fingerprint };
+    let expected = Expected { seed, signature: verdict.signature(), fingerprint };
     if strategy == Strategy::Uniform && aim.is_none() && forks.is_empty() && !scenario.needs_other_files() {
         return write(session, file, scenario, &text_of(scenario)?, expected);
     }

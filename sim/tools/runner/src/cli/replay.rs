@@ -13,7 +13,7 @@ use scenario::token::Token;
 use scenario::units::counted;
 use scenario::verdict::hex;
 use scenario::{Blame, Exit, Finished, Scenario, Verdict, parallel};
-use search::sweep::findings::MINIMAL;
+use search::sweep::first_failure::MINIMAL;
 use search::{INPUTS, Retry};
 use serde_json::json;
 use std::io::Read;
@@ -87,9 +87,8 @@ pub fn replay(session: &mut Session<'_, '_>, args: &ReplayArgs) -> Outcome {
     warn_of_changed_files(session, &earlier, &finished);
     let (mut word, mut sentence) = compare(&earlier.run, &finished.verdict);
     let retry = if word == "gone" { retry(session, &earlier, args)? } else { Retry::default() };
-    if retry.has_passed && finished.verdict.exit == Exit::Vacuous {
-        // The nearby runs have tested what the saved run missed.
-        (finished.verdict.exit, finished.verdict.facts) = (Exit::Passed, Vec::new());
+    if retry.has_passed {
+        finished.verdict.withdraw_doubts();
     }
     let verdict = &finished.verdict;
     if let Some((near, _)) = &retry.failure {
@@ -99,7 +98,7 @@ pub fn replay(session: &mut Session<'_, '_>, args: &ReplayArgs) -> Outcome {
     } else if word == "gone" {
         (word, sentence) = (if retry.is_incomplete { "unknown" } else { word }, retry.sentence());
     }
-    let exit = if retry.is_incomplete { Exit::Vacuous } else { verdict.exit };
+    let exit = if retry.is_incomplete { Exit::Vacuous } else { verdict.exit() };
     if let Some(warning) = retry.warning() {
         session.console.note(warning);
     }
@@ -126,7 +125,7 @@ pub fn replay(session: &mut Session<'_, '_>, args: &ReplayArgs) -> Outcome {
 
 /// A saved run may pass only because a change has moved its timing.
 fn retry(session: &mut Session<'_, '_>, earlier: &Earlier, args: &ReplayArgs) -> Result<Retry, Error> {
-    if earlier.scenario.has_executables() && !args.json {
+    if earlier.scenario.kind.has_executables() && !args.json {
         session.console.note("the saved run passes; trying it with shifted faults and other schedules");
     }
     let (interrupt, limit) = (listen_for_interrupt()?, args.limit.start());
@@ -153,7 +152,7 @@ fn report_nearby(
         run::report(session, &finished, verdict, false, args.trace);
         session.console.say(format!("\n{}\nreplay: {}", retry.sentence(), verdict.replay()));
     }
-    Ok(verdict.exit)
+    Ok(verdict.exit())
 }
 
 fn report_differences(
@@ -183,7 +182,7 @@ fn report_differences(
 
 fn warn_of_changed_files(session: &mut Session<'_, '_>, earlier: &Earlier, finished: &Finished) {
     let mut changed =
-        earlier.host_files.as_ref().map(|digests| finished.judge.host_files.changed_since(digests)).unwrap_or_default();
+        earlier.host_files.as_ref().map_or_default(|digests| finished.judge.host_files.changed_since(digests));
     // Bytecode follows its source, and differs between any two installations.
     changed.retain(|path| !path.contains("/__pycache__/"));
     for path in changed.iter().take(CHANGED_MAX) {
@@ -261,9 +260,9 @@ fn find(session: &mut Session<'_, '_>, what: &str) -> Result<Earlier, Error> {
 /// Compares this run's failure with the earlier one. Returns a word for JSON, which is part of the command line's
 /// stable interface, and a sentence.
 fn compare(earlier: &StoredRun, verdict: &Verdict) -> (&'static str, String) {
-    match (earlier.signature, verdict.signature.as_deref()) {
+    match (earlier.signature, verdict.signature()) {
         (Some(digest), Some(now)) if digest == Token::digest(now) => ("same", "it still fails the same way".to_owned()),
-        (before, Some(now)) if verdict.is_late() || verdict.blame == Some(Blame::Machine) => {
+        (before, Some(now)) if verdict.is_late() || verdict.blame() == Some(Blame::Machine) => {
             (if before.is_some() { "another" } else { "new" }, format!("it was stopped before its end: {now}"))
         }
         (Some(_), Some(now)) => ("another", format!("it fails in another way now: {now}")),

@@ -96,7 +96,7 @@ pub fn run(session: &mut Session<'_, '_>, args: RunArgs) -> Outcome {
         session.console.say_all(verdict.disk.iter().flat_map(DiskNeeds::lines));
     }
     report_correction(session, &StoredRun::of_file(&scenario), &verdict, args.json);
-    if checks_determinism && !args.json && verdict.exit != Exit::NotDeterministic {
+    if checks_determinism && !args.json && verdict.exit() != Exit::NotDeterministic {
         session.console.say("deterministic: a second run and copied worlds went the same way, event by event");
     }
     if !args.json
@@ -116,7 +116,7 @@ pub fn run(session: &mut Session<'_, '_>, args: RunArgs) -> Outcome {
     if !args.json {
         session.console.say(format!("replay: {}", verdict.replay()));
     }
-    recorded.map(|()| verdict.exit)
+    recorded.map(|()| verdict.exit())
 }
 
 /// Runs one seed. Prints its plan and its progress, unless `is_quiet`.
@@ -140,8 +140,7 @@ pub fn one(
     }
     Ok(limit.watch(scenario, 2, &format!("seed {seed}"), |alarm| {
         engine.alarm = alarm;
-        run_out(session, &mut engine, is_quiet);
-        scenario.finish(seed, engine.run())
+        scenario.finish(seed, conclude(session, engine, is_quiet).ended())
     }))
 }
 
@@ -156,7 +155,7 @@ pub fn known_disk_needs(
     if let Some(kept) = Diagnosis::kept(path.as_ref(), verdict) {
         return kept.needs;
     }
-    let mut verdict = (!scenario.has_executables()).then_some(verdict)?.clone();
+    let mut verdict = (!scenario.kind.has_executables()).then_some(verdict)?.clone();
     limit.diagnose_disk(scenario, session.registry, &mut verdict, None);
     verdict.disk
 }
@@ -168,20 +167,19 @@ fn check_traceable(nodes: &[String], node: &str) -> Result<(), Error> {
     Err(Error::usage(format!("this run has no node {node:?}: give --strace one of {}", nodes.join(", "))))
 }
 
-fn run_out(session: &mut Session<'_, '_>, engine: &mut Engine, is_quiet: bool) {
-    for slice in 1u64.. {
-        engine.advance();
-        match engine.phase() {
-            Phase::Over(_) => break,
-            Phase::Storm(until) | Phase::Calm(until)
-                if !is_quiet && session.console.live && slice % SHOW_EVERY == 0 =>
-            {
-                let events = counted(engine.world().events(), "event");
-                session.console.note(format!("{} of at most {until}, {events}", engine.world().now()));
-            }
-            _ => {}
+fn conclude(session: &mut Session<'_, '_>, engine: Engine, is_quiet: bool) -> Engine {
+    let mut slices = 0_u64;
+    scenario::run::conclude_observed(engine, |engine| {
+        slices += 1;
+        if let Phase::Storm(until) | Phase::Calm(until) = engine.phase()
+            && !is_quiet
+            && session.console.live
+            && slices.is_multiple_of(SHOW_EVERY)
+        {
+            let events = counted(engine.world().events(), "event");
+            session.console.note(format!("{} of at most {until}, {events}", engine.world().now()));
         }
-    }
+    })
 }
 
 /// Prints the report of a run, as text or as JSON.

@@ -12,7 +12,7 @@ use explain::Tracee;
 use scenario::exit::Exit;
 use scenario::units::counted;
 use scenario::{Scenario, program};
-use search::sweep::findings::{self, FINDINGS_MAX, Finding};
+use search::sweep::first_failure::{self, FAILURES_MAX, FirstFailure};
 use search::sweep::inquiry::Inquiry;
 use search::sweep::journal::Journal;
 use search::sweep::options::{Options, time_or_zero};
@@ -104,8 +104,14 @@ pub fn sweep(session: &mut Session<'_, '_>, args: &SweepArgs) -> Outcome {
         _ => Error::infrastructure(error),
     })?;
     let exit = tallies.iter().fold(Exit::Passed, |exit, tally| exit.or_graver(tally.outcome().0));
-    let findings = findings::first_failures(&scenarios, &tallies, journal.as_ref().map_or(&[], Journal::stored));
-    Ok(conclude(session, args, &findings, Swept { tallies, wall, exit, journal: journal.as_ref(), options: &options }))
+    let first_failures =
+        first_failure::first_failures(&scenarios, &tallies, journal.as_ref().map_or(&[], Journal::stored));
+    Ok(conclude(
+        session,
+        args,
+        &first_failures,
+        Swept { tallies, wall, exit, journal: journal.as_ref(), options: &options },
+    ))
 }
 
 /// The results of a sweep.
@@ -124,7 +130,12 @@ impl Swept<'_> {
 }
 
 /// Reports the verdict, and then does the work that takes further runs.
-fn conclude(session: &mut Session<'_, '_>, args: &SweepArgs, findings: &[Finding<'_>], mut swept: Swept<'_>) -> Exit {
+fn conclude(
+    session: &mut Session<'_, '_>,
+    args: &SweepArgs,
+    first_failures: &[FirstFailure<'_>],
+    mut swept: Swept<'_>,
+) -> Exit {
     if !args.json {
         let detail = if args.verbose { Detail::Full } else { Detail::Brief };
         summary::Summary { console: session.console, detail, searches_on: args.options.all }
@@ -133,7 +144,7 @@ fn conclude(session: &mut Session<'_, '_>, args: &SweepArgs, findings: &[Finding
     // A sweep may have taken hours, so a file that cannot be written must not cost the others.
     let junit = args.junit.as_ref().map_or(Ok(()), |path| write_file(path, reports::junit(&swept.tallies).as_bytes()));
     let github = report_to_github(session, args, &swept.tallies);
-    let saved = save(session, args, findings, &mut swept);
+    let saved = save(session, args, first_failures, &mut swept);
     if args.json {
         session.console.say(reports::json(&swept.tallies, swept.wall, swept.exit));
     }
@@ -206,11 +217,11 @@ fn say_next_seeds(session: &mut Session<'_, '_>, scenarios: &[Scenario], options
 fn save(
     session: &mut Session<'_, '_>,
     args: &SweepArgs,
-    findings: &[Finding<'_>],
+    first_failures: &[FirstFailure<'_>],
     swept: &mut Swept<'_>,
 ) -> Result<(), Error> {
-    let inquired = inquire(session, args, findings, swept);
-    if let (Some(file), Some(first)) = (&args.record, findings.iter().find(|finding| finding.repeats()))
+    let inquired = inquire(session, args, first_failures, swept);
+    if let (Some(file), Some(first)) = (&args.record, first_failures.iter().find(|first| first.repeats()))
         && let Err(error) = record::failure(session, file, first.scenario, &first.verdict)
     {
         session.report(error);
@@ -222,11 +233,11 @@ fn save(
     }
     // The summary marks the sweep as finished, so it comes last.
     if let Some((folder, journal)) = args.out.as_ref().zip(swept.journal).filter(|_| !swept.is_interrupted()) {
-        for fixed in journal.remove_fixed(findings).map_err(Error::infrastructure)? {
+        for fixed in journal.remove_fixed(first_failures).map_err(Error::infrastructure)? {
             session.console.note(format!("removed {}: that failure is gone", fixed.display()));
         }
         let Swept { tallies, wall, exit, .. } = swept;
-        let kept = findings.iter().filter_map(|finding| finding.kept(folder)).collect();
+        let kept = first_failures.iter().filter_map(|first| first.kept(folder)).collect();
         night::write_summary(folder, reports::json(tallies, *wall, *exit), tallies, kept)
             .and_then(|()| journal.remove_previous())
             .map_err(Error::infrastructure)?;
@@ -239,24 +250,24 @@ fn save(
 fn inquire(
     session: &mut Session<'_, '_>,
     args: &SweepArgs,
-    findings: &[Finding<'_>],
+    first_failures: &[FirstFailure<'_>],
     swept: &mut Swept<'_>,
 ) -> Result<(), Error> {
-    if findings.len() > FINDINGS_MAX && (args.out.is_some() || args.save_regressions.is_some()) {
-        let all = findings.len();
-        session.console.note(format!("{all} signatures: only the first {FINDINGS_MAX} are shrunk and explained"));
+    if first_failures.len() > FAILURES_MAX && (args.out.is_some() || args.save_regressions.is_some()) {
+        let all = first_failures.len();
+        session.console.note(format!("{all} signatures: only the first {FAILURES_MAX} are shrunk and explained"));
     }
     let failures = args.out.as_ref().map(|out| out.join(journal::FAILURES));
     let limit = RunLimit::new(args.options.run_limit).stopped_by(&swept.options.interrupted);
     let is_resumed = swept.journal.is_some_and(Journal::is_resumed);
     let mut inquiries = Vec::new();
-    for finding in findings.iter().take(FINDINGS_MAX) {
-        let mut inquiry = Inquiry::new(finding, session.registry, &limit, failures.as_deref(), is_resumed);
+    for first in first_failures.iter().take(FAILURES_MAX) {
+        let mut inquiry = Inquiry::new(first, session.registry, &limit, failures.as_deref(), is_resumed);
         let is_told = inquiry.tell(inquiries.is_empty(), &tracee).map_err(Error::infrastructure)?;
         if let Some(folder) = inquiry.folder().filter(|_| is_told) {
             session
                 .console
-                .note(format!("wrote the story to {}, beside the logs", folder.join(findings::FACTS).display()));
+                .note(format!("wrote the story to {}, beside the logs", folder.join(first_failure::FACTS).display()));
         }
         inquiries.push(inquiry);
     }
@@ -265,8 +276,8 @@ fn inquire(
             refine(session, args, &mut inquiry)?;
         }
         if let Some(needs) = inquiry.late_needs() {
-            session.console.note(format!("{}\n  {}", inquiry.finding.signature, needs.lines().join("\n  ")));
-            inquiry.finding.count_disk_needs(&mut swept.tallies, needs);
+            session.console.note(format!("{}\n  {}", inquiry.first.signature, needs.lines().join("\n  ")));
+            inquiry.first.count_disk_needs(&mut swept.tallies, needs);
         }
     }
     Ok(())
@@ -278,12 +289,12 @@ fn tracee(file_or_token: String) -> Option<Tracee> {
 
 /// Diagnoses a failure's disk, and shrinks it for `--out` and `--save-regressions`.
 fn refine(session: &mut Session<'_, '_>, args: &SweepArgs, inquiry: &mut Inquiry<'_>) -> Result<(), Error> {
-    let finding = inquiry.finding;
-    let regressions = args.save_regressions.as_deref().filter(|_| !finding.scenario.is_negative());
+    let first = inquiry.first;
+    let regressions = args.save_regressions.as_deref().filter(|_| !first.scenario.is_negative());
     let time = if inquiry.folder().is_some() || regressions.is_some() { args.shrink_time } else { Duration::ZERO };
     let options = shrink::Options::new(Some(time), args.options.threads());
     if inquiry.will_shrink(&options) {
-        session.console.note(format!("shrinking {} (seed {})", finding.name(), finding.verdict.seed));
+        session.console.note(format!("shrinking {} (seed {})", first.name(), first.verdict.seed));
     }
     inquiry.refine(&options, &tracee).map_err(Error::infrastructure)?;
     if let Some(folder) = inquiry.folder() {
@@ -291,7 +302,7 @@ fn refine(session: &mut Session<'_, '_>, args: &SweepArgs, inquiry: &mut Inquiry
     }
     if let Some(folder) = regressions {
         session.console.note(match inquiry.minimal() {
-            Ok(text) => match finding.save(folder, text, session.registry).map_err(Error::infrastructure)? {
+            Ok(text) => match first.save(folder, text, session.registry).map_err(Error::infrastructure)? {
                 Some(path) => format!("saved {}", path.display()),
                 None => format!("{} already has a regression with this signature", folder.display()),
             },

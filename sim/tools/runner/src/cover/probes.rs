@@ -145,7 +145,7 @@ impl Walk<'_> {
     fn kind(&self, head: &str, condition: Option<&Expr>, code: &str) -> Kind {
         let code = code.trim_matches(['{', '}', ' ', '\n', '\r', '\t']);
         let last = code.lines().next_back().unwrap_or_default().trim_start();
-        let fails = [code, last].iter().any(|it| it.trim_start_matches("return ").starts_with("Err("));
+        let fails = [code, last].iter().any(|it| it.trim_prefix("return ").starts_with("Err("));
         if condition.is_some_and(|it| self.compares_limit(it)) {
             Kind::Limit
         } else if fails || head.contains("Err(") {

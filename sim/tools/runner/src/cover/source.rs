@@ -15,7 +15,7 @@ pub struct Source<'t> {
 impl<'t> Source<'t> {
     pub fn parse(text: &'t str) -> syn::Result<Source<'t>> {
         let syntax = syn::parse_file(text)?;
-        let mark = text.len() - text.strip_prefix('\u{feff}').unwrap_or(text).len();
+        let mark = text.len() - text.trim_prefix('\u{feff}').len();
         Ok(Source { text, skipped: mark + syntax.shebang.as_ref().map_or(0, String::len), syntax })
     }
 

@@ -307,7 +307,7 @@ fn the_help_groups_only_the_commands_that_a_program_has() {
     let mut registry = registry();
     let headings = |registry: &runner::Registry| {
         let help = command(registry, &["--help"]).out;
-        help.lines().filter_map(|line| Some(line.strip_prefix(' ')?.strip_suffix(':')?.to_owned())).collect::<Vec<_>>()
+        help.lines().filter_map(|line| Some(line.strip_circumfix(' ', ':')?.to_owned())).collect::<Vec<_>>()
     };
     assert_eq!(headings(&registry), ["Get started", "Find bugs", "See what sweeps miss", "Understand a failure"]);
     let extra = |name| runner::Extra { name, about: "Takes {options}.", main: |_| Exit::Passed.into() };

@@ -5,7 +5,6 @@ use contract::{Duration, ProcessId};
 use runner::{Console, Exit, Inputs, Judge, RealJob, RealReport, RealWorld, Registry};
 use search::sweep::queue::WorkQueue;
 use std::collections::BTreeMap;
-use std::convert::Infallible;
 use std::sync::Arc;
 
 struct PanickingHost;
@@ -26,7 +25,7 @@ impl RealWorld for PanickingHost {
         Ok(BTreeMap::new())
     }
 
-    fn process(&self, _: &RealJob<'_>, _: ProcessId) -> Result<Infallible, String> {
+    fn process(&self, _: &RealJob<'_>, _: ProcessId) -> Result<!, String> {
         unreachable!("`compare` starts no single process")
     }
 

@@ -48,7 +48,7 @@ fn check(debugger: &mut Debugger, line: &str) -> Vec<String> {
 fn seed_that_ends(text: &str, exit: Exit) -> u64 {
     let ends_so = |seed: &u64| {
         let (scenario, _) = open("seed", text, *seed);
-        scenario.run(&registry(), *seed, Keep::LITTLE).unwrap().verdict.exit == exit
+        scenario.run(&registry(), *seed, Keep::LITTLE).unwrap().verdict.exit() == exit
     };
     (0..200).find(ends_so).expect("some seed ends so")
 }
@@ -60,7 +60,7 @@ fn steps_to_the_end_are_the_run() {
         check(&mut debugger, "run");
         let finished = scenario.run(&registry(), seed, Keep::LITTLE).unwrap();
         let world = debugger.timeline.here.engine.world();
-        assert_eq!(debugger.exit(), finished.verdict.exit, "seed {seed}");
+        assert_eq!(debugger.exit(), finished.verdict.exit(), "seed {seed}");
         assert_eq!((world.fingerprint(), world.events()), (finished.world.fingerprint(), finished.world.events()));
         let end = debugger.timeline.here.moves;
         check(&mut debugger, "next");

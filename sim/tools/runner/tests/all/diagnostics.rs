@@ -5,6 +5,7 @@
 use crate::fixture::registry;
 use runner::Scenario;
 use scenario::file::{FileErrors, LoadError};
+use std::assert_matches;
 use std::error::Error;
 
 const CASES: &str = include_str!("diagnostics.txt");
@@ -26,7 +27,7 @@ fn every_error_names_the_place_and_the_remedy() {
 #[test]
 fn errors_of_loading_are_typed_and_print_as_the_command_line_does() {
     let missing = Scenario::load("no/such.toml", &registry()).err().unwrap();
-    assert!(matches!(missing, LoadError::Unreadable(_)));
+    assert_matches!(missing, LoadError::Unreadable(_));
     assert!(Box::<dyn Error>::from(missing).to_string().starts_with("cannot read scenario `no/such.toml`"));
 
     let errors: FileErrors = Scenario::parse("a.toml", "title = 1\n", &registry()).err().unwrap();

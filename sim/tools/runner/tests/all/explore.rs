@@ -87,7 +87,7 @@ fn a_failure_of_a_fork_replays_and_shrinks_to_a_file_that_fails_the_same_way() {
     assert_eq!(shrunk.exit, Exit::Passed, "{}{}", shrunk.out, shrunk.err);
     let small = Scenario::load(&out, &registry()).unwrap_or_else(|_| panic!("the shrunk file is sound"));
     assert!(small.forks.len() <= verdict.forks.len());
-    assert_eq!(small.expect.signature, verdict.signature);
+    assert_eq!(small.expect.signature, verdict.signature());
     let again = command(&registry(), &["replay", &out]);
     assert!(again.out.contains("it still fails the same way"), "{}", again.out);
 }
@@ -154,7 +154,7 @@ fn a_priority_schedule_is_late_messages_and_nothing_else() {
         let late = |name: &str| added.iter().all(|fault| fault.name() == name);
         assert!(late("delay_tail") || late("slow_receiver"));
         let verdict = planned.run(&registry, seed, Keep::LITTLE).unwrap().verdict;
-        assert!(!verdict.failed(), "{:?}", verdict.signature);
+        assert!(!verdict.failed(), "{:?}", verdict.signature());
         let fired = |(kind, count): &(kernel::FaultKind, kernel::FaultCount)| {
             Some(*kind) == added[0].fault_kind() && count.fired > 0
         };

@@ -18,7 +18,7 @@ fn assert_runs(more: &str) {
     let scenario = scenario.unwrap_or_else(|errors| panic!("{}", errors.render(false)));
     for seed in 0..4 {
         let verdict = scenario.run(&registry, seed, Keep::LITTLE).unwrap().verdict;
-        assert_ne!(verdict.exit, Exit::Panicked, "seed {seed} of\n{more}\n{:?}", verdict.facts);
+        assert_ne!(verdict.exit(), Exit::Panicked, "seed {seed} of\n{more}\n{:?}", verdict.lines());
     }
 }
 

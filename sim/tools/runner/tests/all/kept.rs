@@ -7,6 +7,7 @@ use contract::Observed;
 use oracles::{DynOracle, OracleKind, Violation};
 use runner::{Exit, Registry};
 use serde_json::Value;
+use std::assert_matches;
 use std::fs;
 use std::path::{Path, PathBuf};
 use triage::Night;
@@ -149,7 +150,7 @@ fn a_timed_sweep_goes_on_with_new_seeds() {
     let (file, out) = (folder.write("passing.toml", PASSING), folder.path("out"));
     let sweep = |more: &[&str]| {
         let printed = command(&registry(), &[&["sweep", &file, "--out", &out], more].concat());
-        assert!(matches!(printed.exit, Exit::Passed | Exit::Vacuous), "{}", printed.err);
+        assert_matches!(printed.exit, Exit::Passed | Exit::Vacuous, "{}", printed.err);
         seeds(&out)
     };
     let timed = ["--time=1h", "--events=2000"];

@@ -234,7 +234,7 @@ fn a_run_that_nothing_could_repair_is_excused_and_counted_apart() {
 fn a_run_beyond_its_budget_is_given_up_when_nothing_moves() {
     let extended = scenario(&SINGLE.replace(r#"liveness = "20s""#, r#"liveness = "600s""#));
     let verdict = extended.run(&quorum_registry(), 0, scenario::run::Keep::LITTLE).unwrap().verdict;
-    assert!(verdict.warnings[0].starts_with("hopeless: not converged"), "{verdict:?}");
+    assert!(verdict.warnings()[0].starts_with("hopeless: not converged"), "{verdict:?}");
     assert!((50..90).contains(&(verdict.virtual_time / 1_000_000_000)), "{verdict:?}");
 }
 

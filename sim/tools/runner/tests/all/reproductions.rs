@@ -39,9 +39,9 @@ fn reproductions(text: &str, registry: &Registry) -> Vec<Shrunk> {
         let shrunk = shrunk(&scenario, registry, failure.seed);
         let mut small = parse(&shrunk.text, registry);
         let seed = small.seed.unwrap();
-        assert_eq!(verdict(&small, registry, seed).signature, failure.signature, "{}", shrunk.text);
+        assert_eq!(verdict(&small, registry, seed).signature(), failure.signature, "{}", shrunk.text);
         small.expect.defect = None;
-        assert_eq!(verdict(&small, registry, seed).signature, None, "{}", shrunk.text);
+        assert_eq!(verdict(&small, registry, seed).signature(), None, "{}", shrunk.text);
         assert_eq!(small.limits.liveness, scenario.limits.liveness);
         assert_eq!(small.system_nodes(), scenario.system_nodes());
         shrunk
@@ -188,7 +188,7 @@ fn a_stalled_run_with_patience_ends_soon_after_its_last_progress() {
     let waits = [None, Some(Duration::from_secs(20))].map(|patience| {
         let mut engine = scenario.engine(&scenario.draw(seed, 1, false).unwrap(), &registry);
         engine.set_patience(patience);
-        let ended = engine.run();
+        let ended = scenario::run::conclude(engine).ended();
         assert_eq!(ended.end, scenario::engine::End::NotConverged);
         ended.world.now().since(ended.healed_at.unwrap()).as_secs()
     });

@@ -216,7 +216,7 @@ fn succeeds(command: &mut Command) -> Result<String, CommandError> {
 fn complaint(output: &Output) -> String {
     let text = String::from_utf8_lossy(&output.stderr);
     let line = text.lines().find(|line| line.starts_with("error")).or(text.lines().next());
-    line.map_or_else(|| output.status.to_string(), |line| line.trim_start_matches("error: ").to_owned())
+    line.map_or_else(|| output.status.to_string(), |line| line.trim_prefix("error: ").to_owned())
 }
 
 /// Older commits understand a file best as it is written. But a path in it would lead nowhere, it lacks a token's
@@ -239,7 +239,7 @@ impl Build {
         let path = &scenario.path;
         if !self.cargo.is_empty() && !needs_cargo(scenario) {
             Err(format!("{path} has no role in Rust, so Cargo does not run; build executables with --build COMMAND"))
-        } else if self.build.is_some() && !scenario.has_executables() {
+        } else if self.build.is_some() && !scenario.kind.has_executables() {
             Err(format!("{path} has no executable for --build to make; give Cargo its arguments after `--`"))
         } else {
             Ok(())
@@ -264,7 +264,7 @@ impl Checkout {
         let mut file = folder.join("scenario.toml");
         let mut text = needs_cargo.then(|| text_of(scenario)).transpose()?;
         let in_clone = |path: &Path| Some(root.join(path.strip_prefix(&top).ok()?));
-        if scenario.has_executables() {
+        if scenario.kind.has_executables() {
             // A command that was killed has left files that may be outdated by now.
             fs::remove_dir_all(&root)
                 .or_else(|it| if it.kind() == ErrorKind::NotFound { Ok(()) } else { Err(it) })

@@ -42,7 +42,7 @@ fn mentioned<'t>(group: &NodeGroup, texts: impl Iterator<Item = &'t str>) -> Vec
     let find = |word: &str| {
         let copied = executable.sources.get(word.trim_start_matches("./").trim_start_matches('/')).cloned();
         let project = executable.application.project.as_ref().map(Path::new);
-        let in_project = project.map(|project| project.join(word.strip_prefix("/app/").unwrap_or(word)));
+        let in_project = project.map(|project| project.join(word.trim_prefix("/app/")));
         real(&copied.or(in_project)?).filter(|path| path.is_file())
     };
     texts.flat_map(|text| text.split(|letter: char| SEPARATORS.contains(letter))).filter_map(find).collect()

@@ -90,11 +90,8 @@ impl<'a> BaseRun<'a> {
         let mut engine = scenario.engine(&drawn, registry);
         engine.world_mut().list_effects();
         let mut effects = Vec::new();
-        while !matches!(engine.phase(), Phase::Over(_)) {
-            engine.advance();
-            engine.world_mut().take_effects(&mut effects);
-        }
-        let Finished { verdict, world, .. } = scenario.finish(seed, engine.run());
+        let engine = scenario::run::conclude_observed(engine, |engine| engine.world_mut().take_effects(&mut effects));
+        let Finished { verdict, world, .. } = scenario.finish(seed, engine.ended());
         let spared = scenario.spared_nodes();
         effects.retain(|effect| !spared.contains(&drawn.plan.processes[effect.process.0 as usize].node));
         let boundaries = Boundaries::of(effects, &drawn.plan, world.now());
@@ -105,8 +102,8 @@ impl<'a> BaseRun<'a> {
     /// produced the evidence, from a narrated run. `None` if no handler can be blamed.
     pub fn seen_at(&self) -> Option<Boundary> {
         let BaseRun { boundaries, verdict, .. } = &BaseRun::new(self.subject, Keep::ALL).ok()?;
-        let culprit = match verdict.exit {
-            Exit::Violated => verdict.evidence.iter().copied().max(),
+        let culprit = match verdict.exit() {
+            Exit::Violated => verdict.evidence().iter().copied().max(),
             Exit::Panicked => boundaries.list.last().map(|last| last.effect.event),
             _ => None,
         };

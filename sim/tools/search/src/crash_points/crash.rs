@@ -55,7 +55,9 @@ impl BaseRun<'_> {
 
     /// Runs to the end and returns the result.
     pub fn end(&self, engine: Engine) -> Finished {
-        self.subject.scenario.finish(self.drawn.seed, run::memoizing(self.drawn.seed, || engine.run()))
+        let (scenario, seed) = (self.subject.scenario, self.drawn.seed);
+        let start = || scenario.engine(&self.drawn, self.subject.registry);
+        scenario.finish(seed, run::memoizing(seed, || run::conclude_begun(engine, &start).ended()))
     }
 
     /// How many variants of a power loss to try: one is enough if nothing is unsynced.

@@ -32,7 +32,7 @@ impl BaseRun<'_> {
         let CrashTarget { scenario, seed, background, .. } = self.subject;
         let mut command = format!("crash-points {} --seed {seed}", quoted_for_shell(&scenario.path));
         if background != Background::default_for(scenario) {
-            let word = background.to_possible_value().map_or(String::new(), |value| value.get_name().to_owned());
+            let word = background.to_possible_value().map_or_default(|value| value.get_name().to_owned());
             command += &format!(" --faults {word}");
         }
         if !points.is_empty() {

@@ -151,7 +151,7 @@ fn tokens(text: &str) -> Vec<&str> {
 /// `None` if the first token or comment lasts to the end.
 fn token_length(text: &str) -> Option<usize> {
     let through = |from: usize, end: &str| Some(from + text.get(from..)?.find(end)? + end.len());
-    if let Some(raw) = text.strip_prefix(['b', 'c']).unwrap_or(text).strip_prefix('r')
+    if let Some(raw) = text.trim_prefix(['b', 'c']).strip_prefix('r')
         && let Some(inside) = raw.trim_start_matches('#').strip_prefix('"')
     {
         let hashes = &raw[..raw.len() - inside.len() - 1];

@@ -124,7 +124,7 @@ impl Proof {
 }
 
 fn failure(verdict: &Verdict, replay: &str) -> (Exit, String) {
-    (verdict.exit, format!("{}; replay: {replay}", verdict.signature.as_deref().unwrap_or_default()))
+    (verdict.exit(), format!("{}; replay: {replay}", verdict.signature().unwrap_or_default()))
 }
 
 impl Claim<'_> {
@@ -169,7 +169,7 @@ impl Claim<'_> {
     /// The changed files that decide whether executables pass: the scenario, what its clients and final checks run, and
     /// code that has lost an assertion.
     fn changed_checks(&self, changed: &[String]) -> Result<Vec<String>, String> {
-        if !self.scenario.has_executables() {
+        if !self.scenario.kind.has_executables() {
             return Ok(Vec::new());
         }
         let top = checkout::top()?;
@@ -263,7 +263,7 @@ impl Claim<'_> {
         let mut base = BaseRun::new(subject, Keep::LITTLE)?;
         let all = base.boundaries.list.len();
         let mut options = *self.crashes;
-        if scenario.has_executables() {
+        if scenario.kind.has_executables() {
             // Each point takes up to four runs.
             options = base.sample(self.runs / 3, options);
         }

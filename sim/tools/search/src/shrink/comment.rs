@@ -49,7 +49,7 @@ pub fn stall(origin: &Scenario, is_stuck: Option<bool>) -> String {
 
 fn head(shrunk: &Shrunk, last: &Finished) -> Vec<String> {
     let mut lines = vec![format!("Fails: {}", shrunk.signature)];
-    lines.extend(last.verdict.facts.iter().flat_map(|fact| wrapped(fact)));
+    lines.extend(last.verdict.lines().iter().flat_map(|fact| wrapped(fact)));
     lines.extend(shrunk.stall.as_deref().into_iter().flat_map(wrapped));
     let mut sizes = Vec::new();
     for (name, before, after) in shrunk.rows() {

@@ -67,7 +67,7 @@ impl<'a> Controls<'a> {
             return false;
         }
         // Each control would start a whole application, and one that serves fewer steps is evidence enough.
-        if work == unhurried && candidate.has_shell_commands() {
+        if work == unhurried && candidate.kind.is_application() {
             return true;
         }
         // A bug that needs no fault may fail the control too. Then the smaller controls of `is_ample` have to do.
@@ -101,11 +101,7 @@ impl<'a> Controls<'a> {
         for (group, count) in control.groups.iter_mut().zip(&work.counts) {
             group.count = *count;
         }
-        let mut ends = (0..SEEDS).filter_map(|seed| {
-            let mut engine = control.engine(&control.draw(seed, 1, false).ok()?, self.registry);
-            engine.explains = false;
-            Some(self.limit.run(&control, "a run without faults", engine).end)
-        });
+        let mut ends = (0..SEEDS).filter_map(|seed| Some(self.limit.control_run(&control, self.registry, seed)?.end));
         // A control that does not finish is what this looks for, so it gets no second chance.
         let passed = ends.find(|end| !matches!(end, End::Violated | End::Panicked(_))) == Some(End::Converged);
         known().insert(work.clone(), passed);

@@ -288,7 +288,7 @@ fn resets(scenario: &Scenario) -> Vec<fn(&mut Scenario)> {
         reset(&mut even);
         // The default profile is the weakest, and a failure must not move there.
         if even.hardware.disk.profile != scenario.hardware.disk.profile
-            && (scenario.cuts_power() || scenario.has_executables())
+            && (scenario.cuts_power() || scenario.kind.has_executables())
         {
             return false;
         }

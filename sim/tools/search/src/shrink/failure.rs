@@ -73,10 +73,10 @@ impl Repetition {
     /// `None` if the failure does not repeat before the alarm.
     pub fn of(start: &Scenario, registry: &Registry, verdict: &Verdict, alarm: &Alarm) -> Option<Repetition> {
         let drawn = drawn(start)?;
-        let mut patience = within(PATIENCE, start).filter(|_| verdict.exit == Exit::NotConverged);
+        let mut patience = within(PATIENCE, start).filter(|_| verdict.exit() == Exit::NotConverged);
         let observed = loop {
             let observed = observe(start, registry, &drawn, patience, Some(alarm.clone()));
-            if observed.finished.verdict.signature == verdict.signature {
+            if observed.finished.verdict.signature() == verdict.signature() {
                 break observed;
             }
             patience = within(2 * patience.filter(|_| !observed.is_late)?, start);
@@ -132,7 +132,7 @@ impl<'a> Failure<'a> {
 
     fn named_ids(&self) -> impl Iterator<Item = &str> {
         const ID_DIGITS: usize = 7;
-        let numbers = self.verdict.facts.iter().take(1).flat_map(|fact| fact.split(|c: char| !c.is_ascii_digit()));
+        let numbers = self.verdict.failure().into_iter().flat_map(|failure| &failure.ids).map(String::as_str);
         numbers.filter(|number| number.len() >= ID_DIGITS)
     }
 
@@ -147,7 +147,7 @@ impl<'a> Failure<'a> {
             return Outcome::default();
         };
         // Stopping a run early would make it look like a livelock, or hide its stall or its copies.
-        let runs_on = self.verdict.exit == Exit::NotConverged || candidate.swarm.liveness;
+        let runs_on = self.verdict.exit() == Exit::NotConverged || candidate.swarm.liveness;
         let cut = if runs_on { self.events_max } else { with_slack(events_max).min(self.events_max) };
         drawn.settings.events_max = drawn.settings.events_max.min(cut);
         let Observed { finished, failing, stalled, is_late } =
@@ -156,7 +156,7 @@ impl<'a> Failure<'a> {
             stalled.as_ref().is_some_and(|core| Stall::of(candidate, &finished, core).is_part_of(original))
         };
         // The last two checks make further runs, so they come last.
-        let is_same = finished.verdict.signature == self.verdict.signature
+        let is_same = finished.verdict.signature() == self.verdict.signature()
             && failing.events <= events_max
             && self.envelope.allows_injections(candidate, &failing.injections)
             && self.stall.as_ref().is_none_or(stalls_alike)
@@ -167,13 +167,13 @@ impl<'a> Failure<'a> {
 
     /// A stall does not count, because the search cuts runs short.
     fn other(&self, candidate: &Scenario, verdict: &Verdict, failing: &Failing) -> Option<OtherFailure> {
-        let signature = verdict.signature.as_ref().filter(|it| Some(*it) != self.verdict.signature.as_ref())?;
-        let is_bug = matches!(verdict.exit, Exit::Violated | Exit::Panicked)
+        let signature = verdict.signature().filter(|it| Some(*it) != self.verdict.signature())?;
+        let is_bug = matches!(verdict.exit(), Exit::Violated | Exit::Panicked)
             && verdict.is_reproducible()
-            && verdict.blame.is_none_or(|blame| blame == Blame::Program)
+            && verdict.blame().is_none_or(|blame| blame == Blame::Program)
             && self.envelope.allows_injections(candidate, &failing.injections)
             && self.controls.vouch_for(candidate);
-        is_bug.then(|| OtherFailure::new(signature.clone(), candidate, verdict.events))
+        is_bug.then(|| OtherFailure::new(signature.to_owned(), candidate, verdict.events))
     }
 
     /// Doubles the patience, after it has taken a run that was still at work for a stall.
@@ -185,7 +185,7 @@ impl<'a> Failure<'a> {
     ///
     /// Once the time is up, every candidate passes for confirmed, and the run of the finished file decides.
     pub fn confirms(&self, candidate: &Scenario) -> bool {
-        let is_same = |verdict: Verdict| verdict.signature == self.verdict.signature;
+        let is_same = |verdict: Verdict| verdict.signature() == self.verdict.signature();
         self.patience.is_none() || self.verdict_of(candidate, self.checks).map_or_else(|| self.checks.is_due(), is_same)
     }
 
@@ -231,7 +231,7 @@ fn observe(
     engine.alarm = alarm;
     engine.set_patience(patience);
     engine.world_mut().record_steps();
-    run::memoizing(drawn.seed, || engine.run_out());
+    let engine = run::memoizing(drawn.seed, || run::conclude(engine));
     let stalled = (*engine.phase() == Phase::Over(End::NotConverged)).then(|| engine.core());
     let is_late = *engine.phase() == Phase::Over(End::Late);
     let world = engine.world();
@@ -244,7 +244,7 @@ fn observe(
     let injections = world.decisions().iter().map(injection).collect();
     let events = engine.healed().filter(|_| stalled.is_some()).unwrap_or(world).events();
     let (copied_at, steps) = (engine.check.as_ref().map(|check| check.at), world.taken_steps().into());
-    let finished = scenario.finish(drawn.seed, engine.run());
+    let finished = scenario.finish(drawn.seed, engine.ended());
     let failing = Failing { injections, fired: finished.verdict.fired_faults(), events, copied_at, steps };
     Observed { finished, failing, stalled, is_late }
 }

@@ -227,8 +227,8 @@ fn first_run(limit: &RunLimit, scenario: &Scenario, registry: &Registry, drawn: 
     }
     let mut lines =
         vec![format!("{what} of {} cannot be shrunk, because its failure is not reproducible", scenario.path)];
-    lines.extend(first.verdict.facts.iter().cloned().chain(first.verdict.blame.map(Blame::line)));
-    Err(Refusal { exit: first.verdict.exit, why: lines.join("\n  ") })
+    lines.extend(first.verdict.lines().into_iter().chain(first.verdict.blame().map(Blame::line)));
+    Err(Refusal { exit: first.verdict.exit(), why: lines.join("\n  ") })
 }
 
 /// One call of the shrinker.
@@ -291,7 +291,7 @@ impl Job<'_> {
     /// The result of a search that had no time: the original run with its draws written out.
     fn unshrunk(&self) -> Result<Shrunk, Refusal> {
         let &Job { scenario, original: Original { verdict, size, .. }, .. } = self;
-        let Some(signature) = verdict.signature.clone().filter(|_| verdict.failed()) else {
+        let Some(signature) = verdict.signature().map(str::to_owned).filter(|_| verdict.failed()) else {
             let why = format!("seed {} of {} passes: there is nothing to shrink", verdict.seed, scenario.path);
             return Err(Refusal { exit: Exit::Usage, why });
         };
@@ -300,12 +300,12 @@ impl Job<'_> {
         start.expect.reached.clear();
         start.expect.signature = Some(signature.clone());
         start.expect.origin.get_or_insert_with(|| scenario.path.clone());
-        let is_stall = verdict.exit == Exit::NotConverged && verdict.oracle.is_some();
+        let is_stall = verdict.exit() == Exit::NotConverged && verdict.oracle().is_some();
         Ok(Shrunk {
             scenario: start,
             text: String::new(),
             signature,
-            oracle: verdict.oracle.clone(),
+            oracle: verdict.oracle().map(str::to_owned),
             seed: verdict.seed,
             before: *size,
             after: *size,
@@ -357,15 +357,15 @@ impl Job<'_> {
             let mut engine = scenario.checked_engine(registry, &drawn);
             engine.alarm = alarm;
             engine.world_mut().keep_details();
-            let ended = engine.run();
+            let ended = scenario::run::conclude(engine).ended();
             Ok((ended.end != End::Late).then(|| (scenario.finish(seed, ended), drawn)))
         };
         shrunk.scenario.expect.reached = reached::choose(limit, origin, &shrunk.scenario, registry, seed, patience);
         // The file has no checkpoints yet, so its run starts every program.
         let file = read(&shrunk.scenario.shrunk_text(&Comments::default(), &[]))?.with_checkpoints();
         let (mut last, drawn) = run(&file, self.last_alarm.clone())?.ok_or_else(interrupted)?;
-        if last.verdict.signature.as_ref() != Some(&shrunk.signature) {
-            return Err(lost(format!("it ends with {:?}", last.verdict.signature)));
+        if last.verdict.signature() != Some(&shrunk.signature) {
+            return Err(lost(format!("it ends with {:?}", last.verdict.signature())));
         }
         let size = Size::of(&file, &drawn, &last.world, &last.verdict);
         shrunk.after = Size { events: if shrunk.stall.is_some() { shrunk.after.events } else { size.events }, ..size };
@@ -374,7 +374,7 @@ impl Job<'_> {
         shrunk.text = comment::text(&shrunk, &last, taken);
         if let Some((again, _)) = run(&shrunk.scenario, Some(limit.due_alarm()))? {
             if again.verdict.fingerprint != shrunk.fingerprint {
-                return Err(lost(format!("another run of it ends with {:?}", again.verdict.signature)));
+                return Err(lost(format!("another run of it ends with {:?}", again.verdict.signature())));
             }
             compare_details(last, again)?;
         }

@@ -13,7 +13,7 @@ use scenario::{Registry, Scenario, Verdict};
 use std::cmp::Reverse;
 
 /// The most facts that are demanded. Each one is a chance for a false alarm.
-const MARKS_MAX: usize = 3;
+const FACTS_MAX: usize = 3;
 /// How many other seeds of a scenario are tried.
 const SEEDS: u64 = 16;
 /// So many passing runs are enough.
@@ -32,7 +32,7 @@ pub fn choose(
 ) -> Vec<String> {
     let runs = Runs { limit, registry, patience };
     // Every run of an application has the facts that the simulator reports for it, and its runs are costly.
-    let mut kinds = if shrunk.has_shell_commands() { Vec::new() } else { lead_up(&runs, shrunk, seed) };
+    let mut kinds = if shrunk.kind.is_application() { Vec::new() } else { lead_up(&runs, shrunk, seed) };
     if kinds.is_empty() {
         return Vec::new();
     }
@@ -46,12 +46,12 @@ pub fn choose(
     }
     kinds.retain(|kind| passing.iter().all(|run| run.coverage.contains_key(kind)));
 
-    let fault_free = shrunk.fault_free();
-    let ordinary = runs.verdict(&fault_free, seed).map(|run| run.coverage.clone()).unwrap_or_default();
+    let control = if limit.is_due() { None } else { limit.control_run(shrunk, registry, seed) };
+    let ordinary = control.map_or_default(|run| run.verdict.coverage);
     // Facts that only faults bring about say most about the situation, and then those nearest to the failure.
     let mut ranked: Vec<usize> = (0..kinds.len()).collect();
     ranked.sort_by_key(|at| (ordinary.contains_key(&kinds[*at]), Reverse(*at)));
-    ranked.truncate(MARKS_MAX);
+    ranked.truncate(FACTS_MAX);
     ranked.sort_unstable();
     ranked.into_iter().map(|at| kinds[at].to_string()).collect()
 }
@@ -61,8 +61,8 @@ fn lead_up(runs: &Runs<'_>, shrunk: &Scenario, seed: u64) -> Vec<Name> {
     let Some(engine) = runs.engine(shrunk, seed) else { return Vec::new() };
     let mut engine = engine.recording();
     // Without this run the file demands nothing, so it gives way to the time limit only if it is costly.
-    engine.alarm = shrunk.has_executables().then(|| runs.limit.due_alarm());
-    let ended = engine.run();
+    engine.alarm = shrunk.kind.has_executables().then(|| runs.limit.due_alarm());
+    let ended = scenario::run::conclude(engine).ended();
     if ended.end == End::Late {
         return Vec::new();
     }

@@ -33,8 +33,9 @@ impl Schedule {
     pub fn start(limit: &RunLimit, time: Option<Duration>, scenario: &Scenario, original: &Original) -> Schedule {
         let Original { verdict, run_time, .. } = original;
         let of_application = RUNS_OF_APPLICATION * (1 + u32::from(verdict.has_lost_power()));
-        let runs = if scenario.has_shell_commands() { of_application } else { RUNS_AFTER_SEARCH };
-        let needed = run_time.saturating_mul(runs + if verdict.exit == Exit::NotConverged { STALL_FACTOR } else { 0 });
+        let runs = if scenario.kind.is_application() { of_application } else { RUNS_AFTER_SEARCH };
+        let needed =
+            run_time.saturating_mul(runs + if verdict.exit() == Exit::NotConverged { STALL_FACTOR } else { 0 });
         let until = |time: Option<Duration>| limit.until(time.and_then(|time| Instant::now().checked_add(time)));
         Schedule { search: until(time.map(|time| time - needed.min(time / RESERVE_PARTS))), checks: until(time) }
     }

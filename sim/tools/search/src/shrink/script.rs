@@ -29,7 +29,7 @@ pub fn script(search: &mut Search<'_>) -> bool {
         let old_key = fault.key;
         let keys = old_key.into_iter().chain((0..KEYS).filter(|key| Some(*key) != old_key));
         // Few keys would draw the same call again, and each try is costly with executables.
-        let before = before.filter(|_| base.has_executables() || fault.options.points == Some(true));
+        let before = before.filter(|_| base.kind.has_executables() || fault.options.points == Some(true));
         let tied = keys.clone().take(before.map_or(0, |_| TIED_KEYS)).map(|key| (key, before));
         let choices = tied.chain(keys.map(|key| (key, None)));
         if search.adopt_first(u64::MAX, choices.map(|(key, before)| scripted(&base, &decision, lasts, key, before))) {

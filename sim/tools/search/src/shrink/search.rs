@@ -187,7 +187,7 @@ impl<'a> Search<'a> {
     /// Reduces the failing run itself. This always gives a result, however little time there is.
     fn first_result(&mut self, start: &Snapshot) -> Snapshot {
         self.extends_trail = self.trials.failure.is_stall();
-        if self.current.has_executables() {
+        if self.current.kind.has_executables() {
             self.reduce_boldly();
         }
         // Faults that came after the failure must not take over when its own are removed.

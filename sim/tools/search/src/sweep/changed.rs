@@ -171,7 +171,7 @@ impl Change<'_> {
         let is_source = path.extension() == Some("rs".as_ref());
         let root = path.ancestors().skip(1).find(|folder| is_source && folder.join("Cargo.toml").exists());
         let file = sources(path);
-        let all = root.map(|root| sources(&root.join("src"))).unwrap_or_default();
+        let all = root.map_or_default(|root| sources(&root.join("src")));
         let literals = |text: &str| text.split('"').map(str::to_owned).collect::<BTreeSet<_>>();
         // A typed fact is declared as `Name { fields } = "kind"`, perhaps in another file.
         let fact = |(at, _): (usize, &str)| {

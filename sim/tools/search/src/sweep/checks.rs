@@ -73,12 +73,12 @@ fn oracles(tally: &Tally) -> impl Iterator<Item = (String, Status, Counts)> {
 
 /// `None` if the run was stopped by something other than its program.
 fn failed_check(run: &Verdict) -> Option<&str> {
-    let built_in = match run.exit {
+    let built_in = match run.exit() {
         Exit::NotConverged => "convergence",
         Exit::NotDeterministic => "determinism",
         _ => "no panic",
     };
-    run.blame.is_none_or(|blame| blame == Blame::Program).then(|| run.oracle.as_deref().unwrap_or(built_in))
+    run.blame().is_none_or(|blame| blame == Blame::Program).then(|| run.oracle().unwrap_or(built_in))
 }
 
 /// What must happen in at least one run.

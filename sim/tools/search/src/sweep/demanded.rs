@@ -52,5 +52,5 @@ pub(super) fn missed_triggers(triggers: &BTreeSet<String>, reached: &BTreeMap<Na
 
 fn suggestion(fact: &str, reached: &BTreeMap<Name, u64>) -> String {
     let alike = reached.keys().find(|other| strsim::damerau_levenshtein(fact, other) <= 2);
-    alike.map_or(String::new(), |other| format!("; did you mean {other}?"))
+    alike.map_or_default(|other| format!("; did you mean {other}?"))
 }

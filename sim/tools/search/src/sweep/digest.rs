@@ -56,7 +56,7 @@ impl<'t> Digest<'t> {
             return None;
         }
         let runs = self.0.groups.values().map(|group| &group.first);
-        match Digest::foremost(runs.map(|run| (run.blame.unwrap_or(Blame::Program), run.exit))) {
+        match Digest::foremost(runs.map(|run| (run.blame().unwrap_or(Blame::Program), run.exit()))) {
             Some(failure) if !self.0.is_negative() => Some(failure),
             // A negative scenario also fails if no run does, or if the wrong oracle objects.
             failure => Some((failure.map_or(Blame::Program, |(blame, _)| blame), exit)),
@@ -74,7 +74,7 @@ impl<'t> Digest<'t> {
     /// How the runs ended, as in `12 runs, 9 passed, 2 excused, 1 failed`.
     pub fn runs(self) -> String {
         let tally = self.0;
-        let is_stopped = |signature: &str| tally.groups[signature].first.blame.is_some_and(|it| it != Blame::Program);
+        let is_stopped = |signature: &str| tally.groups[signature].first.blame().is_some_and(|it| it != Blame::Program);
         let stopped = tally.groups.iter().filter(|(signature, _)| is_stopped(signature)).map(|(_, it)| it.count).sum();
         let mut parts = vec![counted(tally.counts.runs, "run")];
         for (count, word) in [
@@ -136,7 +136,7 @@ impl<'t> Digest<'t> {
         let sample = self.0.disk_sample(group);
         let needs = self.0.disk_needs.get(signature).filter(|_| sample > 1).into_iter().flatten();
         let needs = needs.map(|(label, runs)| format!("needed by {runs} of the first {sample} runs: {label}"));
-        group.lines().chain(needs).chain(group.first.blame.map(Blame::line)).collect()
+        group.lines().chain(needs).chain(group.first.blame().map(Blame::line)).collect()
     }
 }
 
@@ -144,13 +144,18 @@ impl<'t> Digest<'t> {
 mod tests {
     use super::*;
     use scenario::Verdict;
+    use scenario::{Finding, FindingKind};
 
     #[test]
     fn no_warning_hides_another_and_a_mostly_inconclusive_pass_says_why() {
         let mut tally = Tally::default();
-        tally.count(&Verdict { warnings: ["a 1", "a 2", "b"].map(String::from).into(), ..Verdict::default() });
+        let mut verdict = Verdict::default();
+        verdict.extend(["a 1", "a 2", "b"].map(|warning| Finding::new(FindingKind::Warning, warning)));
+        tally.count(&verdict);
         for seed in [1, 2] {
-            tally.count(&Verdict { seed, exit: Exit::Vacuous, facts: vec!["missed".to_owned()], ..Verdict::default() });
+            let mut verdict = Verdict { seed, ..Verdict::default() };
+            verdict.extend([Finding::new(FindingKind::MissedFault, "missed")]);
+            tally.count(&verdict);
         }
         let expected = [
             "1 of 3 runs passed with a warning, the first with seed 0: a 1",

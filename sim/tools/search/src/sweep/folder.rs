@@ -1,6 +1,6 @@
 //! Replaces and removes the files of a sweep, and never the user's own.
 
-use super::findings::{FACTS, MINIMAL, REPORT, TOKEN};
+use super::first_failure::{FACTS, MINIMAL, REPORT, TOKEN};
 use super::journal::{FAILURES, HEADER, INDEX, RESULTS, SUMMARY, ignore_missing};
 use super::nodes::{self, INPUTS, NODES};
 use super::record::{RECORD, Record};

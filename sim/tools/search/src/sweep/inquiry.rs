@@ -7,7 +7,7 @@
 
 #![allow(clippy::disallowed_types, clippy::disallowed_methods, reason = "it writes files, and has a time limit")]
 
-use super::findings::{Finding, MINIMAL, REPORT, TOKEN, guesses};
+use super::first_failure::{FirstFailure, MINIMAL, REPORT, TOKEN, guesses};
 use super::folder::{Draft, Minimal};
 use super::nodes;
 use super::record::{Diagnosis, Record};
@@ -28,7 +28,7 @@ pub type Tracer<'t> = &'t dyn Fn(String) -> Option<Tracee>;
 /// The work on one failure.
 pub struct Inquiry<'a> {
     /// The failure.
-    pub finding: &'a Finding<'a>,
+    pub first: &'a FirstFailure<'a>,
     registry: &'a Registry,
     limit: &'a RunLimit,
     /// The failure's own folder, if it gets one.
@@ -48,23 +48,22 @@ pub struct Inquiry<'a> {
 impl<'a> Inquiry<'a> {
     /// `failures` holds a folder for each signature. If the sweep was `resumed`, a folder that it has finished stays.
     pub fn new(
-        finding: &'a Finding<'a>,
+        first: &'a FirstFailure<'a>,
         registry: &'a Registry,
         limit: &'a RunLimit,
         failures: Option<&Path>,
         resumed: bool,
     ) -> Inquiry<'a> {
-        let folder = failures.map(|failures| failures.join(finding.name()));
+        let folder = failures.map(|failures| failures.join(first.name()));
         let read = |name| fs::read_to_string(folder.as_ref()?.join(name)).ok();
         let record = folder.as_deref().and_then(Record::read);
-        let is_own = resumed && read(TOKEN).is_some_and(|token| token.trim() == finding.verdict.token().to_string());
+        let is_own = resumed && read(TOKEN).is_some_and(|token| token.trim() == first.verdict.token().to_string());
         let is_finished = is_own && record.as_ref().is_some_and(|record| record.finished);
-        let kept = record.and_then(|record| record.disk).filter(|it| is_finished || it.is_of(&finding.verdict));
-        let sampled =
-            finding.is_diagnosed.then(|| Diagnosis::new(finding.verdict.fingerprint, finding.verdict.disk.clone()));
-        let minimal = (is_finished || finding.is_shrunk).then(|| read(MINIMAL).ok_or_else(|| "not shrunk".to_owned()));
+        let kept = record.and_then(|record| record.disk).filter(|it| is_finished || it.is_of(&first.verdict));
+        let sampled = first.is_diagnosed.then(|| Diagnosis::new(first.verdict.fingerprint, first.verdict.disk.clone()));
+        let minimal = (is_finished || first.is_shrunk).then(|| read(MINIMAL).ok_or_else(|| "not shrunk".to_owned()));
         Inquiry {
-            finding,
+            first,
             registry,
             limit,
             folder,
@@ -90,19 +89,18 @@ impl<'a> Inquiry<'a> {
         if self.folder.is_none() || self.is_finished || self.limit.is_due() {
             return Ok(false);
         }
-        let (finding, limit) = (self.finding, self.limit);
-        let Ok(scenario) = finding.planned(self.registry).map(|it| it.with_checkpoints()) else { return Ok(false) };
+        let (first, limit) = (self.first, self.limit);
+        let Ok(scenario) = first.planned(self.registry).map(|it| it.with_checkpoints()) else { return Ok(false) };
         // No second story follows that of a shrunk file.
-        let refinement = finding.is_shrunk.then(|| (limit, tracer, finding.scenario.path.clone()));
-        let is_told =
-            self.write(|inquiry, draft| inquiry.explain(draft, &scenario, finding.verdict.seed, refinement))?;
+        let refinement = first.is_shrunk.then(|| (limit, tracer, first.scenario.path.clone()));
+        let is_told = self.write(|inquiry, draft| inquiry.explain(draft, &scenario, first.verdict.seed, refinement))?;
         self.warm = keeps_checkpoints.then_some(scenario);
         Ok(is_told)
     }
 
     /// Whether [`Inquiry::refine`] will shrink the run.
     pub fn will_shrink(&self, options: &Options) -> bool {
-        self.minimal.is_none() && self.finding.repeats() && options.time.is_none_or(|time| !time.is_zero())
+        self.minimal.is_none() && self.first.repeats() && options.time.is_none_or(|time| !time.is_zero())
     }
 
     /// Shrinks the run, diagnoses the disk, and completes the folder. After Ctrl-C, the folder stays as it is.
@@ -114,7 +112,7 @@ impl<'a> Inquiry<'a> {
         }
         let timed =
             self.limit.until(options.time.filter(|time| !time.is_zero()).and_then(|it| Instant::now().checked_add(it)));
-        let scenario = self.warm.take().map_or_else(|| self.finding.planned(self.registry), Ok);
+        let scenario = self.warm.take().map_or_else(|| self.first.planned(self.registry), Ok);
         let shrunk = self.shrink(&scenario, options);
         if let (None, None, Ok(scenario)) = (&shrunk, &self.diagnosis, &scenario) {
             self.diagnose(scenario, &timed);
@@ -131,7 +129,7 @@ impl<'a> Inquiry<'a> {
                 return Ok(true);
             };
             // The search for a passing run of actors or functions has a budget of about a second.
-            let limit = if scenario.has_executables() { &timed } else { inquiry.limit };
+            let limit = if scenario.kind.has_executables() { &timed } else { inquiry.limit };
             inquiry.is_finished = inquiry.explain(draft, &scenario, seed, Some((limit, tracer, subject)))?;
             Ok(true)
         });
@@ -142,7 +140,7 @@ impl<'a> Inquiry<'a> {
         if self.minimal.is_some() {
             return None;
         }
-        let (limit, registry, seed) = (self.limit, self.registry, self.finding.verdict.seed);
+        let (limit, registry, seed) = (self.limit, self.registry, self.first.verdict.seed);
         let shrunk = match (scenario, &self.original) {
             (Err(why), _) => Err(why.clone()),
             _ if !self.will_shrink(options) => Err("--shrink-time is 0".to_owned()),
@@ -159,7 +157,7 @@ impl<'a> Inquiry<'a> {
     }
 
     fn diagnose(&mut self, scenario: &Scenario, limit: &RunLimit) {
-        let mut verdict = self.finding.verdict.clone();
+        let mut verdict = self.first.verdict.clone();
         limit.diagnose_disk(scenario, self.registry, &mut verdict, self.used.take());
         self.diagnosis = Some(Diagnosis::new(verdict.fingerprint, verdict.disk));
     }
@@ -171,13 +169,13 @@ impl<'a> Inquiry<'a> {
         shrunk: Option<Shrunk>,
         original: Option<Scenario>,
     ) -> Option<(Scenario, u64, String)> {
-        let is_affordable = !self.finding.scenario.has_executables() || guesses();
+        let is_affordable = !self.first.scenario.kind.has_executables() || guesses();
         let Some(shrunk) = shrunk else {
-            let verdict = &self.finding.verdict;
-            let original = original.filter(|_| is_affordable && !self.finding.is_shrunk)?;
+            let verdict = &self.first.verdict;
+            let original = original.filter(|_| is_affordable && !self.first.is_shrunk)?;
             return Some((original, verdict.seed, verdict.token().to_string()));
         };
-        if !is_affordable && shrunk.fingerprint == self.finding.verdict.fingerprint {
+        if !is_affordable && shrunk.fingerprint == self.first.verdict.fingerprint {
             return None;
         }
         let mut scenario = shrunk.scenario.with_checkpoints();
@@ -203,7 +201,7 @@ impl<'a> Inquiry<'a> {
         let (run_time, mut ended) = (began.elapsed(), report.ended(scenario, registry, &drawn));
         nodes::write(draft, scenario, &mut ended)?;
         if self.original.is_none() {
-            let verdict = self.finding.verdict.clone();
+            let verdict = self.first.verdict.clone();
             self.used = ended.world.used_weaknesses();
             self.original =
                 Some(Original { size: Size::of(scenario, &drawn, &ended.world, &verdict), verdict, run_time });
@@ -228,7 +226,7 @@ impl<'a> Inquiry<'a> {
             let smallest = &report.failing.verdict;
             lines.push(format!("The smallest run has {}.", counted(smallest.events, "event")));
             // Its story may be about another value than the original run's.
-            lines.extend(smallest.facts.first().filter(|own| !self.finding.verdict.facts.contains(own)).cloned());
+            lines.extend(smallest.lines().first().filter(|own| !self.first.verdict.lines().contains(own)).cloned());
         }
         [lines, story.screen(report), story::places(report)].concat()
     }
@@ -241,10 +239,10 @@ impl<'a> Inquiry<'a> {
             if !fill(self, draft.path())? {
                 return Ok(false);
             }
-            let record = self.finding.record(self.facts(), self.is_finished, self.diagnosis.clone());
+            let record = self.first.record(self.facts(), self.is_finished, self.diagnosis.clone());
             // The token of a stored failure names its original run, which the next sweep tries too.
-            let token = (!self.finding.is_shrunk).then(|| self.finding.verdict.token());
-            let is_outdated = self.is_finished && self.finding.outdates_minimal;
+            let token = (!self.first.is_shrunk).then(|| self.first.verdict.token());
+            let is_outdated = self.is_finished && self.first.outdates_minimal;
             draft.publish(token.as_ref(), &record, if is_outdated { Minimal::IsOutdated } else { Minimal::Stays })?;
             Ok(true)
         };
@@ -253,19 +251,19 @@ impl<'a> Inquiry<'a> {
 
     /// What is known about the failure, ending with its story.
     pub fn facts(&self) -> Vec<String> {
-        let needs = self.late_needs().map(DiskNeeds::lines).unwrap_or_default();
+        let needs = self.late_needs().map_or_default(DiskNeeds::lines);
         let not_shrunk = Vec::from_iter(self.minimal.clone().and_then(Result::err));
-        [self.finding.facts(needs), not_shrunk, self.story.clone()].concat()
+        [self.first.facts(needs), not_shrunk, self.story.clone()].concat()
     }
 
     /// What the failure needs from its disk, unless its verdict has said that already.
     pub fn late_needs(&self) -> Option<&DiskNeeds> {
-        self.diagnosis.as_ref()?.needs.as_ref().filter(|_| self.finding.verdict.disk.is_none())
+        self.diagnosis.as_ref()?.needs.as_ref().filter(|_| self.first.verdict.disk.is_none())
     }
 
     /// The text of the smallest scenario, or why there is none.
     pub fn minimal(&self) -> Result<&str, &str> {
-        let unasked = if self.finding.repeats() { "not shrunk" } else { "not shrunk: the failure is not reproducible" };
+        let unasked = if self.first.repeats() { "not shrunk" } else { "not shrunk: the failure is not reproducible" };
         self.minimal.as_ref().map_or(Err(unasked), |minimal| minimal.as_deref().map_err(String::as_str))
     }
 }

@@ -15,7 +15,7 @@
 
 use super::Options;
 use super::error::Error;
-use super::findings::{FINDINGS_MAX, Finding};
+use super::first_failure::{FAILURES_MAX, FirstFailure};
 use super::stored::{State, Stored};
 use contract::time::nanos;
 use scenario::verdict::hex;
@@ -194,10 +194,10 @@ impl Journal {
         if let Some(results) = &mut self.results {
             writeln!(results, "{}", verdict.record())?;
         }
-        let is_new = |signature: &String| self.seen.len() < FINDINGS_MAX && !self.seen.contains(signature);
-        if verdict.failed() && !scenario.is_negative() && verdict.signature.as_ref().is_some_and(is_new) {
-            self.seen.extend(verdict.signature.clone());
-            Finding::new(index, scenario, verdict).store(&self.folder.join(FAILURES))?;
+        let is_new = |signature: &str| self.seen.len() < FAILURES_MAX && !self.seen.contains(signature);
+        if verdict.failed() && !scenario.is_negative() && verdict.signature().is_some_and(is_new) {
+            self.seen.extend(verdict.signature().map(str::to_owned));
+            FirstFailure::new(index, scenario, verdict).store(&self.folder.join(FAILURES))?;
         }
         Ok(())
     }
@@ -208,8 +208,8 @@ impl Journal {
     }
 
     /// Removes the stored failures that are fixed, unless the sweep has found them again. Returns their folders.
-    pub fn remove_fixed(&self, findings: &[Finding<'_>]) -> Result<Vec<&Path>, String> {
-        let is_found = |stored: &&Stored| findings.iter().any(|finding| stored.folder.ends_with(finding.name()));
+    pub fn remove_fixed(&self, first_failures: &[FirstFailure<'_>]) -> Result<Vec<&Path>, String> {
+        let is_found = |stored: &&Stored| first_failures.iter().any(|first| stored.folder.ends_with(first.name()));
         let gone = self.stored.iter().filter(|it| matches!(it.state, State::Fixed | State::Planted) && !is_found(it));
         let mut removed = Vec::new();
         for Stored { folder, .. } in gone {

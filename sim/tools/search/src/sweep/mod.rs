@@ -6,7 +6,7 @@
 //! Start reading at [`sweep`]. `schedule` maps a chunk's number to its seeds, `recipe` runs one seed, and [`tally`] adds
 //! up the verdicts of a scenario. [`journal`] keeps them for resuming. `amounts` looks for too little work and too
 //! much state. [`stored`] retries the failures of earlier sweeps. Afterwards, an [`inquiry`] explains and shrinks each of the
-//! [`findings`], and [`reports`] and [`night`] write the summaries.
+//! [`first_failure`], and [`reports`] and [`night`] write the summaries.
 
 #![allow(clippy::disallowed_types, clippy::disallowed_methods, reason = "how long runs take is reported, never judged")]
 
@@ -18,7 +18,7 @@ pub(crate) mod digest;
 pub(crate) mod error;
 mod extra_runs;
 mod files;
-pub mod findings;
+pub mod first_failure;
 pub mod folder;
 mod idle_faults;
 mod inputs;

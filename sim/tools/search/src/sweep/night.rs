@@ -51,9 +51,9 @@ pub fn write_summary(folder: &Path, mut summary: Value, tallies: &[Tally], kept:
 }
 
 /// For each signature, the first fact of its first run.
-fn first_facts(tallies: &[Tally]) -> BTreeMap<&str, Option<&String>> {
+fn first_facts(tallies: &[Tally]) -> BTreeMap<&str, Option<String>> {
     let failures = tallies.iter().rev().filter(|tally| !tally.is_negative()).flat_map(Tally::failures);
-    failures.map(|(signature, group)| (signature, group.first.facts.first())).collect()
+    failures.map(|(signature, group)| (signature, group.first.lines().into_iter().next())).collect()
 }
 
 /// For the folder of each kept failure, the nodes whose logs it has.

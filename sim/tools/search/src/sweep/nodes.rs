@@ -42,7 +42,7 @@ pub(super) fn write(folder: &Path, scenario: &Scenario, ended: &mut Ended) -> io
         fs::write(home.join("output.log"), given.mask.applied_to(log))?;
         names += &format!("{name}\n");
     }
-    if scenario.has_executables() {
+    if scenario.kind.has_executables() {
         fs::write(folder.join(INPUTS), ended.judge.host_files.list())?;
     }
     fs::write(folder.join(NODES), names)

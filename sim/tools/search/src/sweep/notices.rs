@@ -3,7 +3,7 @@
 use scenario::panics::without_numbers;
 use scenario::stored_run::StoredRun;
 use scenario::units::counted;
-use scenario::{Exit, Verdict};
+use scenario::{Effect, Exit, FindingKind, Verdict};
 use serde::Serialize;
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -59,14 +59,15 @@ impl Notices {
         if run.failed() {
             return;
         }
-        self.excused += u64::from(run.excused && run.exit == Exit::Passed);
-        self.warnings.add_all(run.warnings.iter().filter(|warning| !run.excuses.contains(warning)), run.seed);
-        self.excuses.add_all(run.excuses.iter(), run.seed);
-        self.unexplained_stalls.add_all(run.unexplained_stall.iter(), run.seed);
-        self.unrepeatable.add_all(run.unrepeatable.iter(), run.seed);
-        if run.exit == Exit::Vacuous {
-            self.doubts.add_all(run.facts.iter(), run.seed);
-        }
+        self.excused += u64::from(run.is_excused() && run.exit() == Exit::Passed);
+        let messages = |is_wanted: fn(FindingKind) -> bool| {
+            run.findings().iter().filter(move |finding| is_wanted(finding.kind)).map(|finding| &finding.message)
+        };
+        self.warnings.add_all(messages(|kind| kind == FindingKind::Warning), run.seed);
+        self.excuses.add_all(messages(FindingKind::is_excuse), run.seed);
+        self.unexplained_stalls.add_all(messages(|kind| kind == FindingKind::UnexplainedStall), run.seed);
+        self.unrepeatable.add_all(messages(|kind| kind == FindingKind::Unrepeatable), run.seed);
+        self.doubts.add_all(messages(|kind| kind.effect() == Effect::Doubts), run.seed);
     }
 
     /// Explains a sweep in which each run was excused or inconclusive.

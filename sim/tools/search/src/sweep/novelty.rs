@@ -36,7 +36,7 @@ impl Novelty {
         for (kind, count) in verdict.faults.iter().filter(|(_, count)| count.fired > 0) {
             self.show(xxh3_64_with_seed(kind.name().as_bytes(), 100 + magnitude(count.fired)));
         }
-        if let Some(signature) = &verdict.signature {
+        if let Some(signature) = &verdict.signature() {
             self.show(xxh3_64_with_seed(signature.as_bytes(), 200));
         }
     }

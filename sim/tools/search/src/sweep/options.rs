@@ -136,7 +136,7 @@ impl Options {
         match (&self.queue, &self.changed) {
             (Some(_), _) => self.range,
             // One such run may take seconds.
-            (None, _) if scenarios.iter().any(Scenario::has_executables) => 1,
+            (None, _) if scenarios.iter().any(|it| it.kind.has_executables()) => 1,
             (None, Some(_)) => SHORT_TURN,
             (None, None) => CHUNK,
         }

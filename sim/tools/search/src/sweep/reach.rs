@@ -99,7 +99,7 @@ fn lines(name: &str, reach: &Reach) -> String {
         text += &format!("{name}{GROWS}{what}\n");
     }
     for (fact, Share { seen, of }) in &reach.facts {
-        let band = bands.get(fact).map_or(String::new(), |band| format!(" {band}"));
+        let band = bands.get(fact).map_or_default(|band| format!(" {band}"));
         text += &format!("{name} {fact} {seen}/{of}{band}\n");
     }
     text

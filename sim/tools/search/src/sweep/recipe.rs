@@ -70,7 +70,7 @@ impl<'a> Recipe<'a> {
         let strategy = strategy.map_err(|error| Error::Plan { path: scenario.path.clone(), error })?;
         let limit = Some(options.run_limit).filter(|limit| !limit.is_zero());
         let portion = options.portions.iter().find(|portion| portion.scenario == scenario.path);
-        let aims = portion.map(|portion| portion.aims.clone()).unwrap_or_default();
+        let aims = portion.map_or_default(|portion| portion.aims.clone());
         Ok(Recipe { scenario, registry, strategy, aims, recheck: options.recheck, limit, watchdog })
     }
 
@@ -127,7 +127,7 @@ impl<'a> Recipe<'a> {
         scenario.diagnose_disk(self.registry, failure, None, &|mut engine| {
             let guard = self.watchdog.watch(scenario, RUNS_A_SEED, describe(scenario, seed));
             engine.alarm = self.alarm(&guard);
-            engine.run()
+            run::conclude(engine).ended()
         });
     }
 
@@ -144,15 +144,14 @@ impl<'a> Recipe<'a> {
         let mut again = self.run_once(scenario, seed, guard)?;
         let details_again = again.world.take_details();
         if again.verdict.is_late() {
-            verdict
-                .warnings
-                .push("determinism was not checked, because the second run exceeded --run-limit".to_owned());
+            let warning = "determinism was not checked, because the second run exceeded --run-limit";
+            verdict.extend([scenario::Finding::new(scenario::FindingKind::Warning, warning)]);
             return Ok(verdict);
         }
         if again.verdict == verdict && details_again.digest == details.digest {
             return Ok(verdict);
         }
-        if again.verdict.blame == Some(Blame::Machine) {
+        if again.verdict.blame() == Some(Blame::Machine) {
             return Ok(again.verdict);
         }
         let unexplained = || {
@@ -177,9 +176,9 @@ impl<'a> Recipe<'a> {
             engine.world_mut().keep_details();
         }
         let Some((_, lessons)) = &self.strategy else {
-            return Ok(finish(scenario, seed, engine.run()));
+            return Ok(finish(scenario, seed, run::conclude(engine).ended()));
         };
-        let mut ended = engine.recording().run();
+        let mut ended = run::conclude(engine.recording()).ended();
         let mut watch = Watch::new(&drawn.plan);
         let mut own = Seen::default();
         let states = std::mem::take(&mut ended.history).into_iter().flat_map(|fact| watch.states(&fact));

@@ -27,10 +27,10 @@ fn scenario(tally: &Tally) -> Value {
         json!({
             "signature": signature, "count": group.count, "first_seed": group.first.seed,
             "first_at": Time(group.first.virtual_time).to_string(),
-            "blame": group.first.blame,
+            "blame": group.first.blame(),
             "disk_needs": tally.disk_needs.get(signature).cloned().unwrap_or_default(),
             "disk_sample": tally.disk_sample(group),
-            "oracle": group.first.oracle, "replay": group.first.replay(),
+            "oracle": group.first.oracle(), "replay": group.first.replay(), "findings": group.first.findings(),
         })
     };
     let explored = |Exploration { strategy, lesson_events, runs, known, new }: &Exploration| {
@@ -44,6 +44,7 @@ fn scenario(tally: &Tally) -> Value {
     let Counts { runs, events, faults, coverage } = &tally.counts;
     json!({
         "scenario": tally.path, "verdict": Digest::of(tally).word(), "why": why, "negative": tally.is_negative(),
+        "findings": tally.findings(),
         "blame": Digest::of(tally).failure().map(|(blame, _)| blame),
         "excused": tally.notices.excused, "error_exits": tally.notices.error_exits.list(),
         "unsimulated": tally.notices.unsimulated.list(),
@@ -91,14 +92,14 @@ fn test_case(tally: &Tally) -> String {
     let (exit, why) = tally.outcome();
     let (folder, file) = tally.path.rsplit_once('/').unwrap_or(("stormproof", &tally.path));
     let class = xml(&folder.replace('/', "."));
-    let name = xml(file.trim_end_matches(".toml"));
+    let name = xml(file.trim_suffix(".toml"));
     let wall = tally.wall.as_secs_f64();
     let mut case = format!("    <testcase classname=\"{class}\" name=\"{name}\" time=\"{wall:.3}\">\n");
     if tally.is_skipped() {
         case += "      <skipped/>\n";
     } else if exit != Exit::Passed {
         let mut signatures: Vec<&str> = tally.failures().into_iter().map(|(signature, _)| signature).collect();
-        signatures.sort_by_cached_key(|signature| tally.groups[*signature].first.blame != Some(Blame::Program));
+        signatures.sort_by_cached_key(|signature| tally.groups[*signature].first.blame() != Some(Blame::Program));
         let headline = signatures.first().map_or_else(|| why.join("; "), |signature| (*signature).to_owned());
         let mut details = why;
         for signature in signatures {
@@ -170,7 +171,7 @@ pub fn github_summary(tallies: &[Tally]) -> String {
         for (signature, group) in tally.failures() {
             let runs = counted(group.count, "run");
             let first = &tally.groups[signature].first;
-            let blame = first.blame.map_or(String::new(), |blame| format!("; {}", blame.line()));
+            let blame = first.blame().map_or_default(|blame| format!("; {}", blame.line()));
             lines.push(format!("- {}: {runs}, first seed {}{blame}\n", markdown(signature), first.seed));
             let replay = first.replay();
             lines.push(format!("{fence}sh\n{replay}\n{fence}", fence = fence(&replay, 3)));

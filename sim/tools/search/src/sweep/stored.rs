@@ -2,7 +2,7 @@
 //!
 //! A failure counts as fixed only if its shrunk run passes, its original run passes, and a [`Retry`] finds nothing.
 
-use super::findings::{MINIMAL, TOKEN};
+use super::first_failure::{MINIMAL, TOKEN};
 use super::recipe::Recipe;
 use super::tally::Tally;
 use super::{Options, folder};
@@ -129,7 +129,7 @@ fn try_runs(runs: &[Run], swept: &Recipe<'_>, options: &Options) -> (Option<Stat
         match run.repeat(swept, options) {
             Err(why) => return (None, why),
             Ok(verdict) if !verdict.failed() => {}
-            Ok(verdict) if verdict.signature.as_deref().map(Token::digest) == run.stored.signature => {
+            Ok(verdict) if verdict.signature().map(Token::digest) == run.stored.signature => {
                 return (fails(run, verdict, true), "it still fails the same way".to_owned());
             }
             Ok(verdict) => other = other.or(Some((run, verdict))),
@@ -137,7 +137,7 @@ fn try_runs(runs: &[Run], swept: &Recipe<'_>, options: &Options) -> (Option<Stat
     }
     // The new failure may hide the stored one, which therefore stays.
     if let Some((run, verdict)) = other {
-        let sentence = format!("it fails in another way now: {}", verdict.signature.as_deref().unwrap_or_default());
+        let sentence = format!("it fails in another way now: {}", verdict.signature().unwrap_or_default());
         return (fails(run, verdict, false), sentence);
     }
     let (run, limit) = (&runs[0], RunLimit::new(options.run_limit).stopped_by(&options.interrupted));
@@ -165,9 +165,10 @@ impl Stored {
     /// A failure that is still there counts as one run, unless a seed has met it too.
     pub(super) fn add_to(&self, tally: &mut Tally) {
         match &self.state {
-            State::Fails(failure) if failure.verdict.signature.iter().all(|it| !tally.groups.contains_key(it)) => {
+            State::Fails(failure) if failure.verdict.signature().is_none_or(|it| !tally.groups.contains_key(it)) => {
                 let mut verdict = failure.verdict.clone();
-                verdict.facts.push(format!("an earlier sweep stored this run in {}", self.folder.display()));
+                let origin = format!("an earlier sweep stored this run in {}", self.folder.display());
+                verdict.extend([scenario::Finding::detail(origin)]);
                 tally.counts.runs += 1;
                 tally.fail(&verdict);
             }

@@ -42,8 +42,8 @@ impl Store {
             return Ok(());
         }
         let newest = self.changes.get(&head).and_then(|keys| keys.values().next()).copied().unwrap_or_default();
-        let by = seen.process.0;
-        let facts = format!("process {by} changed {key} at revision {revision} after the store had come to {head}");
+        let by = component::oracle::name_of(seen.process);
+        let facts = format!("{by} changed {key} at revision {revision} after the store had come to {head}");
         Err(broken("change of the past", facts).seen_in(&[newest]))
     }
 

@@ -19,6 +19,7 @@ mod ledger;
 use component::Oracle;
 use component::facts::Field;
 use component::history::Operations;
+use component::oracle::name_of;
 use component::oracle::{Promises, Violation};
 use contract::history::Outcome;
 use contract::{Observed, ProcessId, Value};
@@ -130,13 +131,15 @@ impl ExactlyOnce {
     /// Notes that the ledger now holds the record, after checking that it may.
     fn hold(&mut self, id: u64, seen: &Observed) -> Result<(), Violation> {
         let Some(record) = self.records.get_mut(&id) else {
-            let facts = format!("record {id} is in the ledger of process {}, and no client sent it", seen.process.0);
+            let facts = format!("record {id} is in the ledger of {}, and no client sent it", name_of(seen.process));
             return Err(broken("phantom record in the ledger", facts));
         };
         if let Some(held) = record.held {
             let facts = format!(
-                "record {id} was applied by process {} and again by process {} at {}",
-                held.ledger.0, seen.process.0, seen.at
+                "record {id} was applied by {} and again by {} at {}",
+                name_of(held.ledger),
+                name_of(seen.process),
+                seen.at
             );
             return Err(broken("record applied twice", facts).seen_in(&[record.invoked, held.event]));
         }

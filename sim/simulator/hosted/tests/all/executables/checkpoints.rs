@@ -34,7 +34,10 @@ impl Fixture {
     fn run(&self, scenario: &Scenario, sync_millis: u64) -> (u64, Vec<String>) {
         let mut scenario = scenario.clone();
         scenario.hardware.disk.sync = kernel::Span::exactly(Duration::from_millis(sync_millis));
-        let ended = scenario.checked_engine(&self.registry, &scenario.draw(1, 16, false).unwrap()).recording().run();
+        let ended = scenario::run::conclude(
+            scenario.checked_engine(&self.registry, &scenario.draw(1, 16, false).unwrap()).recording(),
+        )
+        .ended();
         let said = Vec::from_iter(ended.history.iter().filter_map(|seen| seen.mark.text("what").map(str::to_owned)));
         assert_eq!(said.len(), 3, "{:?}", ended.end);
         (ended.world.fingerprint(), said)

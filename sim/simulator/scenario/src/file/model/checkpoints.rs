@@ -52,6 +52,6 @@ impl Scenario {
 
     /// Whether a sweep must resume each of its runs from checkpoints, to show that they change none.
     pub fn tests_checkpoints(&self) -> bool {
-        self.has_executables() && SETTING.as_deref() == Some("1")
+        self.kind.has_executables() && SETTING.as_deref() == Some("1")
     }
 }

@@ -14,7 +14,7 @@ impl Scenario {
     pub fn set_profile(&mut self, profile: Profile) {
         self.hardware.disk.profile = profile;
         // For executables `posix-min` is not the default, so their files must state it.
-        if self.has_executables() {
+        if self.kind.has_executables() {
             self.hardware.said.insert("profile");
         }
     }

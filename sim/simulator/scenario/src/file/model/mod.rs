@@ -17,6 +17,7 @@ pub use {
 pub(crate) use {entry::EntryKind, group::Program};
 
 use crate::file::executable::{Executable, add_to_hash};
+use crate::file::kind::ScenarioKind;
 use crate::file::settings::Options;
 use crate::file::stamp::Migration;
 use crate::file::{Budget, Expect, Fork, Hardware, Limits, Strategy, Swarm};
@@ -42,6 +43,8 @@ pub struct Scenario {
     pub hash: u64,
     /// What it is about.
     pub title: String,
+    /// How much of the test the simulator does for the nodes.
+    pub kind: ScenarioKind,
     /// The nodes. Their order determines their IDs.
     pub groups: Vec<NodeGroup>,
     /// When a run ends.
@@ -106,7 +109,7 @@ impl Scenario {
         let plan = Plan::with_programs(&populations, &defects, self.limits.requests, programs.clone())?;
         for process in &plan.processes {
             let role = plan.nodes[process.node.0 as usize].role;
-            if programs.contains_key(role) && process.blueprint.initial_files().is_none() {
+            if programs.contains_key(role) && !process.is_program() {
                 return Err(PlanError(format!(
                     "`{role}` is no hosted program: remove [program.{role}], and use knobs"
                 )));
@@ -208,11 +211,6 @@ impl Scenario {
         of_machine.flat_map(|it| [it.path.clone()].into_iter().chain(it.other_path.clone())).collect()
     }
 
-    /// Whether any role runs an executable.
-    pub fn has_executables(&self) -> bool {
-        self.executables().next().is_some()
-    }
-
     /// The nodes of the workloads that have `ends_bootstrap`.
     pub(crate) fn bootstrap_clients(&self) -> Vec<NodeId> {
         self.nodes_where(|group, _| group.options.ends_bootstrap == Some(true))
@@ -222,27 +220,9 @@ impl Scenario {
         self.executables().map(|executable| &executable.application)
     }
 
-    pub(crate) fn has_step_command(&self) -> bool {
-        self.applications().any(Application::takes_steps)
-    }
-
-    pub(crate) fn has_test_template(&self) -> bool {
-        self.applications().any(|it| it.test_template.is_some())
-    }
-
-    /// Whether any role has `step` or `finally`, so that the simulator drives the work or checks its results.
-    pub(crate) fn is_application(&self) -> bool {
-        self.has_step_command() || self.applications().any(|it| it.finally.is_some())
-    }
-
     /// Whether any role has `finally.received`, or is an outside service that must get the steps.
     pub(crate) fn lists_received(&self) -> bool {
         self.applications().any(Application::lists_received)
-    }
-
-    /// Whether any role has `command`, `step` or `finally`.
-    pub fn has_shell_commands(&self) -> bool {
-        self.applications().any(|it| it.commands().next().is_some() || it.takes_steps())
     }
 
     fn executables(&self) -> impl Iterator<Item = &Executable> {
@@ -262,7 +242,7 @@ impl Scenario {
         let holds_faults = self.options.budget.after_first_success == Some(true);
         let step = self.groups.iter().any(|it| it.takes_steps() && it.is_executable_server()).then_some("step");
         let outside = self.applications().any(|it| it.outside.is_some()).then_some("outside");
-        let template = self.has_test_template().then_some("test_template");
+        let template = self.applications().any(|it| it.test_template.is_some()).then_some("test_template");
         setup
             .or(finally)
             .or(template)

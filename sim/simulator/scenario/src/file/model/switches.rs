@@ -60,7 +60,7 @@ impl Scenario {
             conditions.preemptions = u32::MAX;
             conditions.has_quirks = true;
             conditions.overlaps_disk_calls = true;
-            let varies_steps = self.has_executables();
+            let varies_steps = self.kind.has_executables();
             (conditions.has_rests, conditions.omits_values) = (varies_steps, varies_steps);
         }
         conditions

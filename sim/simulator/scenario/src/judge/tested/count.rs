@@ -1,6 +1,6 @@
 //! The promises of one oracle in numbers, and whether enough of them were tested.
 
-use super::Finding;
+use super::Caveat;
 use super::exposure::Exposure;
 use contract::Time;
 use contract::fact::Name;
@@ -143,24 +143,24 @@ impl Count {
     }
 
     /// What is wrong with the share that was tested. Chance decides that in one run, so only sweeps act on it.
-    pub fn shortfall(&self, oracle: &str) -> Option<Finding> {
+    pub fn shortfall(&self, oracle: &str) -> Option<Caveat> {
         let Count { due, exposed, .. } = *self;
         let missed = || self.advised(oracle, &due.never_tested());
         let early = || self.advised(oracle, &exposed.tested_after_fault());
         if self.expects_all && due.is_negligible() {
-            Some(Finding::Gap(missed()))
+            Some(Caveat::Gap(missed()))
         } else if exposed.promised > 0 && exposed.tested == 0 {
-            Some(Finding::Gap(early()))
+            Some(Caveat::Gap(early()))
         } else if due.is_negligible() || (self.expects_all && due.missed() > due.promised / NEGLIGIBLE) {
-            Some(Finding::Warning(missed()))
+            Some(Caveat::Warning(missed()))
         } else if exposed.is_negligible() {
-            Some(Finding::Warning(early()))
+            Some(Caveat::Warning(early()))
         } else if self.met_crash && exposed.promised == 0 {
             let advice = "flush each fact at once, and let crashes come during the work";
-            Some(Finding::Warning(format!("oracle {oracle} knew of no promise when the last crash came: {advice}")))
+            Some(Caveat::Warning(format!("oracle {oracle} knew of no promise when the last crash came: {advice}")))
         } else {
             let problem = self.incomplete_read().filter(|_| self.has_executables)?;
-            Some(Finding::Warning(self.advised(oracle, &problem)))
+            Some(Caveat::Warning(self.advised(oracle, &problem)))
         }
     }
 

@@ -36,8 +36,8 @@ impl Exposure {
     pub fn new(scenario: &Scenario) -> Exposure {
         Exposure {
             expects_crashes: scenario.enabled_faults().any(is_crash),
-            has_executables: scenario.has_executables(),
-            counts_steps: scenario.has_step_command() && !scenario.lists_received(),
+            has_executables: scenario.kind.has_executables(),
+            counts_steps: scenario.kind.has_steps() && !scenario.lists_received(),
             ..Exposure::default()
         }
     }

@@ -1,6 +1,6 @@
 //! Follows the assertions that must hold, or be reached, at least once in a sweep.
 
-use super::{Finding, Tested};
+use super::{Caveat, Tested};
 use contract::{Fact, Observed};
 use oracles::{Assertion, Facts, REPORTED_ONCE};
 use serde::{Deserialize, Serialize};
@@ -75,12 +75,12 @@ impl Goals {
     }
 
     /// A program declares the assertions of all its libraries, so one that is never reached is only a warning.
-    pub(super) fn findings(&self) -> Vec<Finding> {
+    pub(super) fn findings(&self) -> Vec<Caveat> {
         let unmet = self.list(State::Unmet).map(|list| {
             format!("a `sometimes` never held: {list}; run more seeds, or add the work or the faults that it needs")
         });
         let unreached = self.list(State::Unreached).map(|list| format!("an assertion was never reached: {list}"));
-        unmet.map(Finding::Gap).into_iter().chain(unreached.map(Finding::Warning)).collect()
+        unmet.map(Caveat::Gap).into_iter().chain(unreached.map(Caveat::Warning)).collect()
     }
 
     fn list(&self, state: State) -> Option<String> {

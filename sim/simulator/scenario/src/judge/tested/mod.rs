@@ -46,10 +46,10 @@ pub struct Tested {
     restarts: Option<u64>,
     /// The promises that no oracle read.
     #[serde(skip_serializing_if = "is_default")]
-    unread: BTreeSet<Finding>,
+    unread: BTreeSet<Caveat>,
     /// What to say if no oracle tested anything, and none knows why.
     #[serde(skip_serializing_if = "is_default")]
-    if_idle: Option<Finding>,
+    if_idle: Option<Caveat>,
     #[serde(skip_serializing_if = "is_default")]
     pub(crate) other_builds: OtherBuilds,
     #[serde(skip_serializing_if = "is_default")]
@@ -62,7 +62,7 @@ pub struct Tested {
 /// A reason to trust a pass less, with its remedy.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
-pub(crate) enum Finding {
+pub(crate) enum Caveat {
     Warning(String),
     /// The result is inconclusive.
     Gap(String),
@@ -101,12 +101,12 @@ impl Tested {
         (tested, warnings)
     }
 
-    pub(crate) fn note_unread(&mut self, finding: Finding) {
+    pub(crate) fn note_unread(&mut self, finding: Caveat) {
         self.unread.insert(finding);
     }
 
     /// Adds a finding that any tested promise refutes, also one of another run.
-    pub(crate) fn note_if_idle(&mut self, finding: Finding) {
+    pub(crate) fn note_if_idle(&mut self, finding: Caveat) {
         if self.is_idle() {
             self.if_idle = Some(finding);
         }
@@ -232,25 +232,25 @@ impl Tested {
     }
 
     /// Names what was not tested at all.
-    fn omissions(&self) -> Vec<Finding> {
+    fn omissions(&self) -> Vec<Caveat> {
         let mut findings = Vec::from_iter(self.unread.iter().cloned());
         for (oracle, count) in self.counts() {
             if self.is_gap(count) {
-                findings.push(Finding::Gap(count.tested_nothing(oracle)));
+                findings.push(Caveat::Gap(count.tested_nothing(oracle)));
             } else if self.named && count.tested == 0 && count.promised > 0 {
-                findings.push(Finding::Warning(count.tested_nothing(oracle)));
+                findings.push(Caveat::Warning(count.tested_nothing(oracle)));
             }
         }
-        findings.extend(self.risk.doubt.clone().map(Finding::Gap));
+        findings.extend(self.risk.doubt.clone().map(Caveat::Gap));
         findings.extend(self.if_idle.clone().filter(|_| self.is_idle()));
         findings
     }
 
     /// Names what was tested too rarely or too early.
-    fn shortfalls(&self) -> Vec<Finding> {
+    fn shortfalls(&self) -> Vec<Caveat> {
         let goes_on_silently = self.goals.has_silent_checks && self.counts().count() == 1;
         if self.has_tested() && self.after_fault == Some(false) && !goes_on_silently {
-            return vec![Finding::Gap(ALL_BEFORE_FAULTS.to_owned())];
+            return vec![Caveat::Gap(ALL_BEFORE_FAULTS.to_owned())];
         }
         self.counts()
             .filter(|(_, count)| count.tested > 0)
@@ -260,13 +260,13 @@ impl Tested {
 }
 
 /// Returns the gaps and the warnings.
-fn split(findings: Vec<Finding>) -> (Vec<String>, Vec<String>) {
+fn split(findings: Vec<Caveat>) -> (Vec<String>, Vec<String>) {
     let mut gaps = Vec::new();
     let mut warnings = Vec::new();
     for finding in findings {
         match finding {
-            Finding::Gap(text) => gaps.push(text),
-            Finding::Warning(text) => warnings.push(text),
+            Caveat::Gap(text) => gaps.push(text),
+            Caveat::Warning(text) => warnings.push(text),
         }
     }
     (gaps, warnings)

@@ -1,6 +1,6 @@
 //! Finds an upgrade test whose other build never serves. Rollbacks and other nodes can hide that from every single run.
 
-use super::Finding;
+use super::Caveat;
 use contract::fact::Name;
 use kernel::World;
 use serde::{Deserialize, Serialize};
@@ -26,9 +26,9 @@ impl OtherBuilds {
         }
     }
 
-    pub fn findings(&self) -> Vec<Finding> {
+    pub fn findings(&self) -> Vec<Caveat> {
         let gap = |(role, _)| {
-            Finding::Gap(format!(
+            Caveat::Gap(format!(
                 "the other build of {role} never answered a message, so no upgrade was tested: \
                  check that it starts on the first build's data, or run more seeds"
             ))

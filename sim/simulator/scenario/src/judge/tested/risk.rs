@@ -1,6 +1,6 @@
 //! What the faults put at risk in runs of executables, and how long those runs watched afterwards.
 
-use super::Finding;
+use super::Caveat;
 use super::count::is_default;
 use crate::units::{counted, show_roughly};
 use contract::Duration;
@@ -118,7 +118,7 @@ impl Risk {
             show_roughly(it.shortest) + &runs
         }));
         let watched = (!times.is_empty()).then(|| {
-            let late = self.lateness.text().map_or(String::new(), |late| format!("; {late}"));
+            let late = self.lateness.text().map_or_default(|late| format!("; {late}"));
             format!("watched after the faults: {}{late}", times.join(", "))
         });
         (!at_risk.is_empty())
@@ -142,7 +142,7 @@ impl Risk {
     }
 
     /// Names what no run of a sweep has put at risk.
-    pub(super) fn findings(&self, restarts: Option<u64>) -> Vec<Finding> {
+    pub(super) fn findings(&self, restarts: Option<u64>) -> Vec<Caveat> {
         let mut gaps = Vec::from_iter(self.idle_servers());
         if matches!(self.jobs, Some((1.., 0))) {
             gaps.push(
@@ -162,7 +162,7 @@ impl Risk {
                 "no run watched for late effects: include a seed that is a multiple of {WATCHING_SEEDS}"
             ));
         }
-        gaps.into_iter().map(Finding::Gap).collect()
+        gaps.into_iter().map(Caveat::Gap).collect()
     }
 
     fn idle_servers(&self) -> Option<String> {

@@ -27,7 +27,7 @@ pub fn head(console: &mut Console<'_>, base: &BaseRun<'_>) {
     console.row("faults", faults);
     let BaseRun { verdict, boundaries, .. } = base;
     let events = counted(verdict.events, "event");
-    console.row("base run", format!("{} in {}, {events}", verdict.exit.label(), Time(verdict.virtual_time)));
+    console.row("base run", format!("{} in {}, {events}", verdict.exit().label(), Time(verdict.virtual_time)));
     let count = counted(boundaries.list.len(), "boundary");
     let effects = counted(boundaries.effects, "effect");
     console.row("places", format!("{count}, on both sides of {effects}; {} shared by two effects", boundaries.shared));
@@ -37,7 +37,7 @@ pub fn head(console: &mut Console<'_>, base: &BaseRun<'_>) {
 /// Reports a base run that cannot be certified.
 pub fn uncertifiable(session: &mut Session<'_, '_>, base: &BaseRun<'_>, as_json: bool) -> Exit {
     let verdict = &base.verdict;
-    let exit = if verdict.failed() { verdict.exit } else { Exit::Vacuous };
+    let exit = if verdict.failed() { verdict.exit() } else { Exit::Vacuous };
     let seen = base.seen_at();
     let name = |boundary: &Boundary| base.drawn.plan.processes[boundary.effect.process.0 as usize].name.clone();
     let seen = seen.map(|boundary| format!("{}, {}", name(&boundary), boundary.words()));
@@ -73,7 +73,7 @@ pub fn certificate(
     args: &CrashPointsArgs,
 ) -> Exit {
     let exit = match &certificate.failure {
-        Some(failure) => failure.verdict.exit,
+        Some(failure) => failure.verdict.exit(),
         None if certificate.cut_short => Exit::Vacuous,
         None => Exit::Passed,
     };
@@ -106,7 +106,7 @@ pub fn certificate(
     }
     table(console, certificate);
     if let Some((verdict, crashes)) = failure {
-        let word = match verdict.blame {
+        let word = match verdict.blame() {
             None | Some(Blame::Program) => console.paint(Tone::Bad, "NOT RECOVERED"),
             Some(_) => console.paint(Tone::Doubtful, "STOPPED"),
         };
@@ -134,10 +134,9 @@ fn object(base: &BaseRun<'_>, exit: Exit, replay: &str) -> Value {
 }
 
 fn failure_object(verdict: &Verdict, at: &[String]) -> Value {
-    let Verdict { exit, signature, oracle, invariant, facts, .. } = verdict;
     json!({
-        "at": at, "verdict": exit, "signature": signature, "oracle": oracle, "invariant": invariant, "facts": facts,
-        "blame": verdict.blame,
+        "at": at, "verdict": verdict.exit(), "signature": verdict.signature(), "oracle": verdict.oracle(),
+        "invariant": verdict.invariant(), "facts": verdict.lines(), "blame": verdict.blame(),
     })
 }
 
@@ -160,16 +159,12 @@ fn summary(console: &mut Console<'_>, base: &BaseRun<'_>, certificate: &Certific
 
 /// The result of a failure and a description of each crash, with details from a narrated run.
 fn narrated(base: &BaseRun<'_>, failure: &Failure, points: &[CrashPoint]) -> (Verdict, Vec<String>) {
-    let (again, met) = base.subject.replay(points).map(|again| (again.finished.verdict, again.met)).unwrap_or_default();
-    let mut result = failure.verdict.clone();
-    if again.signature == result.signature {
-        result.blame = again.blame;
-    }
+    let met = base.subject.replay(points).map_or_default(|again| again.met);
     let met = met.into_iter().chain(std::iter::repeat(None));
     let line = |((boundary, point), met): (&(Boundary, CrashPoint), Option<Boundary>)| {
         in_words(met.as_ref().unwrap_or(boundary), point, base)
     };
-    (result, failure.struck.iter().zip(met).map(line).collect())
+    (failure.verdict.clone(), failure.struck.iter().zip(met).map(line).collect())
 }
 
 /// Describes a crash and its boundary.

@@ -124,7 +124,7 @@ fn report(
     let failures = tallies.iter().filter(|tally| !tally.is_negative()).flat_map(Tally::failures);
     let failures: Vec<_> = failures.map(|(_, group)| &group.first).collect();
     let exit = if changed.is_some() && !gaps.is_empty() { Exit::Vacuous } else { Exit::Passed };
-    let exit = failures.iter().fold(exit, |exit, run| exit.or_graver(run.exit));
+    let exit = failures.iter().fold(exit, |exit, run| exit.or_graver(run.exit()));
     if args.json {
         let replays: Vec<String> = failures.iter().map(|run| run.replay()).collect();
         session.console.say(json!({
@@ -135,7 +135,7 @@ fn report(
         say(session, coverage, &gaps, args.show);
         session.console.say(&sentence);
         for run in failures {
-            let signature = run.signature.as_deref().unwrap_or_default();
+            let signature = run.signature().unwrap_or_default();
             session.console.say(format!("failed: {signature}\nreplay: {}", run.replay()));
         }
     }

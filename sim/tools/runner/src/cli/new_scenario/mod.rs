@@ -66,7 +66,7 @@ impl ExistingArgs {
 /// Writes the scenario and says what to do next.
 pub fn new_scenario(session: &mut Session<'_, '_>, folder: &Path, args: &ExistingArgs) -> Outcome {
     let path = folder.join(files::USUAL);
-    let shown = path.strip_prefix(".").unwrap_or(&path).to_string_lossy();
+    let shown = path.trim_prefix(".").to_string_lossy();
     if path.symlink_metadata().is_ok() {
         return Err(Error::usage(format!("{shown} exists already: edit it, or move it away")));
     }

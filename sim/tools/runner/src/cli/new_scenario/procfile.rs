@@ -104,8 +104,7 @@ mod tests {
             .unwrap();
         assert!(read(&mut draft, folder.path()).is_ok());
         order(&mut draft, &[]);
-        let needs =
-            |role: &Role| role.get("depends_on").or(role.get("setup")).map(ToString::to_string).unwrap_or_default();
+        let needs = |role: &Role| role.get("depends_on").or(role.get("setup")).map_or_default(ToString::to_string);
         draft.roles.iter().map(|role| format!("{}{}", role.name, needs(role).replace('"', "'"))).collect()
     }
 

@@ -87,10 +87,9 @@ impl Summary<'_, '_> {
             self.console.say(format!("  {line}"));
         }
         for (signature, group) in tally.failures() {
-            let tone = tally.groups[signature].first.blame.map_or(Tone::Bad, show::blame_tone);
+            let tone = tally.groups[signature].first.blame().map_or(Tone::Bad, show::blame_tone);
             self.console.say_as(if digest.has_found_defect() { Tone::Faint } else { tone }, format!("  {signature}"));
-            let lines =
-                if self.is_mere_find(tally) { group.first.facts.clone() } else { digest.failure_lines(signature) };
+            let lines = if self.is_mere_find(tally) { group.first.lines() } else { digest.failure_lines(signature) };
             // The message of a panic may have several lines.
             for line in lines.iter().flat_map(|text| text.lines()) {
                 self.console.say(format!("    {line}"));

@@ -139,7 +139,7 @@ impl Output {
         self.is_in_list = line == "failures:";
         self.is_complete |= line.starts_with("test result: ");
         if let Some((name, result)) = line.strip_prefix("test ").and_then(|rest| rest.split_once(" ...")) {
-            let name = name.trim_end_matches(" - should panic");
+            let name = name.trim_suffix(" - should panic");
             if result.trim() == "FAILED" {
                 self.failed.insert(name.to_owned());
             }

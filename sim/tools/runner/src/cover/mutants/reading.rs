@@ -36,7 +36,7 @@ pub struct Readings {
 impl Reading {
     /// `story` is the JSON of `explain`.
     pub(super) fn of(story: &Value, event: Option<u64>) -> Reading {
-        let list = |key: &str| story[key].as_array().map_or(&[][..], Vec::as_slice);
+        let list = |key: &str| story[key].as_array().map_or_default(Vec::as_slice);
         let is_faulty = |number: &Value| event.is_some() && number.as_u64() == event;
         let rank = list("ranked").iter().position(is_faulty).map(|index| index + 1);
         let step = list("steps").iter().find(|step| is_faulty(&step["event"]));

@@ -94,7 +94,7 @@ impl Trials<'_> {
     /// # Errors
     /// If the program cannot run, or also fails without the mutant.
     pub fn judge(&self, mutant: &Mutant, record: Option<&Path>) -> Result<Judgement, String> {
-        self.try_mutant(mutant, record, search::sweep::findings::guesses()).map_err(crate::cover::describe)
+        self.try_mutant(mutant, record, search::sweep::first_failure::guesses()).map_err(crate::cover::describe)
     }
 
     fn try_mutant(&self, mutant: &Mutant, record: Option<&Path>, guesses: bool) -> Result<Judgement> {

@@ -89,7 +89,7 @@ impl Metadata {
 /// If there is none.
 pub fn root() -> Result<PathBuf, String> {
     let manifest = canonical(&cargo(&["locate-project", "--workspace"]).map_err(crate::cover::describe)?["root"]);
-    Ok(manifest.parent().map(Path::to_owned).unwrap_or_default())
+    Ok(manifest.parent().map_or_default(Path::to_owned))
 }
 
 fn origin(package: &Value) -> Origin {
@@ -125,12 +125,12 @@ fn cargo(arguments: &[&str]) -> anyhow::Result<Value> {
     let output = Command::new("cargo").args(arguments).output().context("cannot run cargo")?;
     serde_json::from_slice(&output.stdout).map_err(|_| {
         let why = String::from_utf8_lossy(&output.stderr);
-        anyhow!("{}; run this in the project's folder", why.trim().trim_start_matches("error: "))
+        anyhow!("{}; run this in the project's folder", why.trim().trim_prefix("error: "))
     })
 }
 
 fn folder(package: &Value) -> PathBuf {
-    canonical(&package["manifest_path"]).parent().map(Path::to_owned).unwrap_or_default()
+    canonical(&package["manifest_path"]).parent().map_or_default(Path::to_owned)
 }
 
 fn canonical(path: &Value) -> PathBuf {

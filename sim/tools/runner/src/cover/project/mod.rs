@@ -176,6 +176,6 @@ impl Project {
     }
 
     fn name(&self, file: &Path) -> String {
-        file.strip_prefix(self.root()).unwrap_or(file).to_string_lossy().replace('\\', "/")
+        file.trim_prefix(self.root()).to_string_lossy().replace('\\', "/")
     }
 }

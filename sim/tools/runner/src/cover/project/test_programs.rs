@@ -31,7 +31,7 @@ pub(crate) struct TestPrograms {
 impl Project {
     /// The folder of the package that has this source file, from the workspace's root.
     pub fn package_of(&self, file: &str) -> String {
-        self.metadata.owner(&self.root().join(file)).map(|folder| self.name(folder)).unwrap_or_default()
+        self.metadata.owner(&self.root().join(file)).map_or_default(|folder| self.name(folder))
     }
 
     /// A hash of the files in a package's folder `tests`, which [`Project::hash`] leaves out.

@@ -49,7 +49,7 @@ fn list(folder: &Path, above: &mut Vec<PathBuf>, found: &mut Vec<PathBuf>) -> io
 pub fn mirror(root: &Path, copy: &Path, target: &Path, text: &dyn Fn(&Path) -> Option<String>) -> Result<()> {
     let mut stale: BTreeSet<PathBuf> = files(copy)?.into_iter().collect();
     for file in files(root)?.into_iter().filter(|file| !file.starts_with(target)) {
-        let to = copy.join(file.strip_prefix(root).unwrap_or(&file));
+        let to = copy.join(file.trim_prefix(root));
         let bytes = text(&file).map_or_else(|| fs::read(&file), |text| Ok(text.into_bytes()));
         let bytes = bytes.with_context(|| format!("cannot read {}", file.display()))?;
         if !stale.remove(&to) || fs::read(&to).ok().as_ref() != Some(&bytes) {

@@ -67,7 +67,7 @@ pub(in crate::sweep) fn measure(
     if run::memoizing(load.seed, || come_to_rest(&mut engine, &watchers)) {
         return Ok(Measured { requests, holdings: holdings(engine.world()) });
     }
-    let waits = waits_for(&engine, &watchers).map(|what| format!(" ({what})")).unwrap_or_default();
+    let waits = waits_for(&engine, &watchers).map_or_default(|what| format!(" ({what})"));
     let how = match (engine.phase(), engine.judge.violation()) {
         (_, Some(violation)) => format!("breaks {}", violation.signature()),
         (Phase::Over(End::Panicked(caught)), _) => format!("ends in {}", caught.signature()),
@@ -152,7 +152,7 @@ fn holdings(world: &World) -> Holdings {
         let owner = format!("{}/{}", node.role, kind_of(&process.name));
         add(format!("{owner} timers"), world.live_timers(id) as u64);
         add(format!("{owner} open files"), world.open_files(id) as u64);
-        let view = world.cell(id).map(|cell| cell.view(Style::Pretty)).unwrap_or_default();
+        let view = world.cell(id).map_or_default(|cell| cell.view(Style::Pretty));
         for (path, size) in state::sizes(&view.state) {
             add(if path.is_empty() { format!("{owner} state") } else { format!("{owner} field {path}") }, size);
         }

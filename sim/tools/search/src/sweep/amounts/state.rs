@@ -44,7 +44,7 @@ fn add(sizes: &mut BTreeMap<String, u64>, path: &str, amount: u64) {
 
 /// The length of a string or a blob; zero for other values.
 fn bytes_of(value: &str) -> u64 {
-    if let Some(text) = value.strip_prefix('"').and_then(|rest| rest.strip_suffix('"')) {
+    if let Some(text) = value.strip_circumfix('"', '"') {
         return text.len() as u64;
     }
     value.strip_suffix(" bytes").and_then(|bytes| bytes.parse().ok()).unwrap_or(0)

@@ -10,7 +10,6 @@ use contract::time::Duration;
 use scenario::Verdict;
 use std::cell::RefCell;
 use std::collections::BTreeMap;
-use std::convert::Infallible;
 use std::time::Instant;
 
 /// The most ranges posted ahead of the one that is processed next. This limits how many threads can work at once, and
@@ -100,7 +99,7 @@ impl Outage<'_> {
 }
 
 impl<Chunks: Iterator<Item = Chunk>, Take: FnMut(ChunkResult) -> bool> Dispatcher<'_, Chunks, Take> {
-    fn run(&mut self) -> Result<Infallible, Stop> {
+    fn run(&mut self) -> Result<!, Stop> {
         self.with_retries(Self::open)?;
         loop {
             self.post()?;
@@ -215,7 +214,7 @@ impl<Chunks: Iterator<Item = Chunk>, Take: FnMut(ChunkResult) -> bool> Dispatche
                 // Deletes the result, so that the next attempt does not find it.
                 self.posting.queue.discard(&self.id, number).map_err(Stop::Failed)?;
                 let ends = seeds.first().zip(seeds.last());
-                let ends = ends.map_or(String::new(), |(first, last)| format!("{first}..{}", last.saturating_add(1)));
+                let ends = ends.map_or_default(|(first, last)| format!("{first}..{}", last.saturating_add(1)));
                 Err(Stop::Failed(format!("seeds {ends} of {}: {why}", scenario.path)))
             }
         }

@@ -16,7 +16,7 @@ use std::path::{Path, PathBuf};
 pub use explain::locate::is_requested as guesses;
 
 /// The most signatures of a sweep that are shrunk and explained: each may take the whole `--shrink-time`.
-pub const FINDINGS_MAX: usize = 20;
+pub const FAILURES_MAX: usize = 20;
 
 /// The name of the smallest scenario in a finding's folder.
 pub const MINIMAL: &str = "minimal.toml";
@@ -27,7 +27,7 @@ pub const FACTS: &str = "facts.txt";
 pub(super) const REPORT: &str = "report.html";
 
 /// The first failure of one signature.
-pub struct Finding<'a> {
+pub struct FirstFailure<'a> {
     /// Its scenario.
     pub scenario: &'a Scenario,
     /// The verdict of its run.
@@ -46,33 +46,37 @@ pub struct Finding<'a> {
 
 /// The first failure of each signature, in the order of the scenarios and of the seeds. Planted defects come last, so
 /// that they hide no real one. A stored failure that is still there stands for its signature.
-pub fn first_failures<'a>(scenarios: &'a [Scenario], tallies: &[Tally], stored: &'a [Stored]) -> Vec<Finding<'a>> {
+pub fn first_failures<'a>(scenarios: &'a [Scenario], tallies: &[Tally], stored: &'a [Stored]) -> Vec<FirstFailure<'a>> {
     let mut order: Vec<usize> = (0..scenarios.len().min(tallies.len())).collect();
     order.sort_by_key(|at| scenarios[*at].is_negative());
     let all = order.into_iter().flat_map(|at| tallies[at].failures().into_iter().map(move |(name, _)| (at, name)));
     let mut seen = BTreeSet::new();
-    let finding = |(index, signature): (usize, &str)| {
+    let first = |(index, signature): (usize, &str)| {
         let failures = stored.iter().filter_map(Stored::failure);
-        let alike = failures.filter(|it| it.verdict.signature.as_deref() == Some(signature));
-        let finding = match alike.min_by_key(|failure| !failure.is_shrunk) {
-            Some(failure) => {
-                Finding { is_shrunk: failure.is_shrunk, ..Finding::new(index, &failure.file, &failure.verdict) }
-            }
+        let alike = failures.filter(|it| it.verdict.signature() == Some(signature));
+        let first = match alike.min_by_key(|failure| !failure.is_shrunk) {
+            Some(failure) => FirstFailure {
+                is_shrunk: failure.is_shrunk,
+                ..FirstFailure::new(index, &failure.file, &failure.verdict)
+            },
             None => {
-                let finding = Finding::new(index, &scenarios[index], &tallies[index].groups[signature].first);
-                Finding { is_diagnosed: !scenarios[index].has_executables() || tallies[index].is_negative(), ..finding }
+                let first = FirstFailure::new(index, &scenarios[index], &tallies[index].groups[signature].first);
+                FirstFailure {
+                    is_diagnosed: !scenarios[index].kind.has_executables() || tallies[index].is_negative(),
+                    ..first
+                }
             }
         };
-        let is_retried = |it: &Stored| it.folder.ends_with(finding.name()) && !matches!(it.state, State::Unsettled(_));
-        Finding { outdates_minimal: !finding.is_shrunk && stored.iter().any(is_retried), ..finding }
+        let is_retried = |it: &Stored| it.folder.ends_with(first.name()) && !matches!(it.state, State::Unsettled(_));
+        FirstFailure { outdates_minimal: !first.is_shrunk && stored.iter().any(is_retried), ..first }
     };
-    all.filter(|(_, signature)| seen.insert(*signature)).map(finding).collect()
+    all.filter(|(_, signature)| seen.insert(*signature)).map(first).collect()
 }
 
-impl<'a> Finding<'a> {
-    pub(super) fn new(index: usize, scenario: &'a Scenario, verdict: &Verdict) -> Finding<'a> {
-        let signature = verdict.signature.clone().unwrap_or_else(|| verdict.exit.word().to_owned());
-        Finding {
+impl<'a> FirstFailure<'a> {
+    pub(super) fn new(index: usize, scenario: &'a Scenario, verdict: &Verdict) -> FirstFailure<'a> {
+        let signature = verdict.signature().map(str::to_owned).unwrap_or_else(|| verdict.exit().word().to_owned());
+        FirstFailure {
             scenario,
             verdict: verdict.clone(),
             signature,
@@ -130,9 +134,8 @@ impl<'a> Finding<'a> {
 
     /// What its verdict says, with further lines about its disk.
     pub(super) fn facts(&self, disk: Vec<String>) -> Vec<String> {
-        let Verdict { seed, facts, blame, .. } = &self.verdict;
-        let run = format!("{}, seed {seed}", self.scenario.path);
-        [vec![run], facts.clone(), disk, Vec::from_iter(blame.map(Blame::line))].concat()
+        let run = format!("{}, seed {}", self.scenario.path, self.verdict.seed);
+        [vec![run], self.verdict.lines(), disk, Vec::from_iter(self.verdict.blame().map(Blame::line))].concat()
     }
 
     pub(super) fn record(&self, facts: Vec<String>, finished: bool, disk: Option<Diagnosis>) -> Record {

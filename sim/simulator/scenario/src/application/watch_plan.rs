@@ -4,6 +4,7 @@
 //! system must then be awake for a while: timers fire only once after it, and libraries count their ticks. Costs are in
 //! system calls, which are the same on every machine.
 
+use crate::engine::route::WatchMode;
 use contract::{Duration, Time};
 
 const fn minutes(count: u64) -> Duration {
@@ -12,7 +13,7 @@ const fn minutes(count: u64) -> Duration {
 
 /// How long the system runs after each leap, and before the first one if it has work left. BullMQ needs two ticks of
 /// 30 s to take a job back, and Celery ten ticks of 10 s.
-pub(super) const AWAKE: Duration = minutes(2);
+pub(crate) const AWAKE: Duration = minutes(2);
 /// A job may go on for this long after it has taken effect, and a leap would make it overdue.
 const REST: Duration = Duration::from_secs(5);
 /// Leaps end at these times of the watch. The usual leases have just expired then, and longer ones have not.
@@ -31,20 +32,6 @@ const PATIENCE: u64 = 20_000;
 /// It spends this much if jobs are missing and none has been quick, because they may still be running.
 const LONG_PATIENCE: u64 = 200_000;
 
-/// How much a watch spends.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Care {
-    /// Leaves the hours out if they are dear and nothing is outstanding.
-    Frugal,
-    Full,
-    /// Waits in the ordinary way for as long as it can afford, and then stops at every landing.
-    Thorough,
-    /// Like `Thorough`, but ends rather than leap while a long job may be running.
-    Wary,
-    /// Never leaps, and ends at this time.
-    Awake(Time),
-}
-
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Next {
     /// Run until then, and check the system.
@@ -56,12 +43,6 @@ pub(super) enum Next {
     /// End the watch without its hours.
     Skip,
     End,
-}
-
-impl Care {
-    pub fn is_thorough(self) -> bool {
-        matches!(self, Care::Thorough | Care::Wary)
-    }
 }
 
 /// What the latest look has shown.
@@ -78,7 +59,7 @@ pub(super) struct Outlook {
 /// What a watch knows when it decides.
 #[derive(Clone, Debug)]
 pub(super) struct WatchPlan {
-    pub care: Care,
+    pub mode: WatchMode,
     pub began: Time,
     pub end: Time,
     pub liveness: Duration,
@@ -94,10 +75,10 @@ pub(super) struct WatchPlan {
 }
 
 impl WatchPlan {
-    pub fn new(care: Care, now: Time, length: Duration, liveness: Duration, calls: u64) -> WatchPlan {
+    pub fn new(mode: WatchMode, now: Time, length: Duration, liveness: Duration, calls: u64) -> WatchPlan {
         let (began, end) = (now, now + length);
         let (leaps, resting, awake_cost) = (0, None, 0);
-        WatchPlan { care, began, end, liveness, calls_before: calls, awake_since: now, leaps, resting, awake_cost }
+        WatchPlan { mode, began, end, liveness, calls_before: calls, awake_since: now, leaps, resting, awake_cost }
     }
 
     /// Whether a second run costs less than the wait for jobs that may still be running.
@@ -117,11 +98,11 @@ impl WatchPlan {
         let later = self.end.min(now + AWAKE.max(now.since(self.began) / 2));
         let may_be_running = !is_done && !has_quick_jobs;
         let patience = (if may_be_running { LONG_PATIENCE } else { PATIENCE }).max(self.calls_before / 2);
-        match self.care {
-            Care::Awake(until) if now < until => Next::Look(later.min(until)),
-            Care::Awake(_) => Next::End,
-            care if care.is_thorough() && self.leaps == 0 && spent < patience => Next::Look(later),
-            Care::Wary if may_be_running => Next::End,
+        match self.mode {
+            WatchMode::NoLeapUntil(until) if now < until => Next::Look(later.min(until)),
+            WatchMode::NoLeapUntil(_) => Next::End,
+            mode if mode.is_thorough() && self.leaps == 0 && spent < patience => Next::Look(later),
+            WatchMode::NoLeapDuringJobs if may_be_running => Next::End,
             _ if now + 2 * AWAKE > self.end => Next::Look(self.end),
             _ => self.rest_or_leap(now, calls, is_done),
         }
@@ -133,8 +114,8 @@ impl WatchPlan {
             return Next::Rest(now + REST);
         };
         self.awake_cost = calls.saturating_sub(before) * AWAKE.as_secs() / now.since(since).as_secs().max(1);
-        let is_dear = self.awake_cost > CHEAP.max(self.calls_before / 4);
-        if self.care == Care::Frugal && is_done && is_dear && self.leaps == 0 {
+        let is_expensive = self.awake_cost > CHEAP.max(self.calls_before / 4);
+        if self.mode == WatchMode::SkipIfIdle && is_done && is_expensive && self.leaps == 0 {
             return Next::Skip;
         }
         Next::Leap(self.landing(now, calls.saturating_sub(self.calls_before)))
@@ -142,12 +123,12 @@ impl WatchPlan {
 
     fn landing(&self, now: Time, spent: u64) -> Time {
         let last = self.end - AWAKE;
-        if self.care.is_thorough() && self.leaps == 0 {
+        if self.mode.is_thorough() && self.leaps == 0 {
             return last.min(now + TRIAL_LEAP);
         }
         let can_afford = spent + 2 * self.awake_cost <= BUDGET_MIN.max(self.calls_before / 4);
         let stops_at = |landing: &Duration| {
-            can_afford || self.care.is_thorough() || (self.care == Care::Full && *landing == MAIN_LANDING)
+            can_afford || self.mode.is_thorough() || (self.mode == WatchMode::Full && *landing == MAIN_LANDING)
         };
         let mut landings = LANDINGS.into_iter().filter(stops_at).map(|landing| self.began + landing);
         landings.find(|landing| *landing >= now + AWAKE && *landing < last).unwrap_or(last)
@@ -159,8 +140,8 @@ mod tests {
     use super::*;
 
     /// The minutes at which the leaps of a watch end, in a system that makes this many calls a second.
-    fn landings(care: Care, rate: u64, is_done: bool) -> Option<Vec<u64>> {
-        let mut plan = WatchPlan::new(care, Time::ZERO, minutes(720), Duration::from_secs(30), 0);
+    fn landings(mode: WatchMode, rate: u64, is_done: bool) -> Option<Vec<u64>> {
+        let mut plan = WatchPlan::new(mode, Time::ZERO, minutes(720), Duration::from_secs(30), 0);
         let (mut now, mut calls, mut landings) = (Time::ZERO, 0, Vec::new());
         loop {
             let (from, to) = match plan.next(now, calls, Outlook { is_done, ..Outlook::default() }) {
@@ -178,19 +159,19 @@ mod tests {
     }
 
     #[test]
-    fn a_dear_system_gets_fewer_leaps_but_never_skips_them_with_work_left() {
-        assert_eq!(landings(Care::Frugal, 1, true), Some(vec![5, 15, 60, 240, 718]));
-        assert_eq!(landings(Care::Frugal, 100, true), Some(vec![718]));
-        assert_eq!(landings(Care::Frugal, 1_000, true), None);
-        assert_eq!(landings(Care::Frugal, 1_000, false), Some(vec![718]));
-        assert_eq!(landings(Care::Full, 1_000, true), Some(vec![60, 718]));
+    fn an_expensive_system_gets_fewer_leaps_but_never_skips_them_with_work_left() {
+        assert_eq!(landings(WatchMode::SkipIfIdle, 1, true), Some(vec![5, 15, 60, 240, 718]));
+        assert_eq!(landings(WatchMode::SkipIfIdle, 100, true), Some(vec![718]));
+        assert_eq!(landings(WatchMode::SkipIfIdle, 1_000, true), None);
+        assert_eq!(landings(WatchMode::SkipIfIdle, 1_000, false), Some(vec![718]));
+        assert_eq!(landings(WatchMode::Full, 1_000, true), Some(vec![60, 718]));
     }
 
     #[test]
-    fn a_thorough_watch_leaps_only_when_waiting_is_too_dear() {
-        assert_eq!(landings(Care::Thorough, 0, false), Some(vec![]));
-        assert_eq!(landings(Care::Thorough, 1_000, false), Some(vec![9, 15, 60, 240, 718]));
-        assert_eq!(landings(Care::Wary, 1_000, false), Some(vec![]));
-        assert_eq!(landings(Care::Wary, 1_000, true), Some(vec![7, 15, 60, 240, 718]));
+    fn a_thorough_watch_leaps_only_when_waiting_is_too_expensive() {
+        assert_eq!(landings(WatchMode::Thorough, 0, false), Some(vec![]));
+        assert_eq!(landings(WatchMode::Thorough, 1_000, false), Some(vec![9, 15, 60, 240, 718]));
+        assert_eq!(landings(WatchMode::NoLeapDuringJobs, 1_000, false), Some(vec![]));
+        assert_eq!(landings(WatchMode::NoLeapDuringJobs, 1_000, true), Some(vec![7, 15, 60, 240, 718]));
     }
 }

@@ -3,9 +3,9 @@
 //! The engine asks for rounds of them, during the faults and long afterwards. A worker may still be catching up, and a
 //! queue may deliver a job again, so the oracles hear only of the last round.
 
-use super::CHECKED;
 use super::listing::{List, Listing, is_part_of, joined};
 use crate::file::Scenario;
+use crate::judge::CHECKED;
 use crate::judge::tested::Lateness;
 use crate::programs::node_logs::node_of;
 use contract::plan::Plan;
@@ -258,13 +258,13 @@ impl FinalChecks {
         self.listings.values().map(|listing| listing.vanished().count()).sum()
     }
 
-    /// Returns the facts of the last round. If `forgives_relapses`, whatever once held after the faults counts.
-    pub fn decide(&mut self, now: Time, forgives_relapses: bool) -> Vec<Observed> {
+    /// Returns the facts of the last round. If `accepts_relapses`, whatever once held after the faults counts.
+    pub fn decide(&mut self, now: Time, accepts_relapses: bool) -> Vec<Observed> {
         let mut facts = Vec::new();
         let mut state = |checker: &Checker, fact: contract::Fact| {
             facts.extend(checker.latest.as_ref().map(|latest| Observed { at: now, mark: fact, ..*latest }));
         };
-        let counts = |it: &&Checker| !(forgives_relapses && it.has_relapsed());
+        let counts = |it: &&Checker| !(accepts_relapses && it.has_relapsed());
         for checker in self.checkers.values().filter(counts).filter(|it| !it.lists_received || it.lines().is_none()) {
             state(checker, assertion(checker));
         }
@@ -272,7 +272,7 @@ impl FinalChecks {
             let first = self.checkers_of(role).next().expect("a list has a node");
             let mut received = self.received(role);
             let listed = BTreeSet::from_iter(received.iter().map(|(_, id)| *id));
-            let expired = listing.since_healing.iter().filter(|id| forgives_relapses && !listed.contains(id));
+            let expired = listing.since_healing.iter().filter(|id| accepts_relapses && !listed.contains(id));
             received.extend(expired.map(|id| (first, id)));
             let consumer = || Value::from(*role);
             state(first, Fact::Draining { consumer: consumer() }.into_fact());

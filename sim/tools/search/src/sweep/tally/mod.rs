@@ -1,5 +1,7 @@
 //! The results of a sweep for one scenario.
 
+mod outcome;
+
 use crate::Retry;
 use crate::sweep::amounts::Amounts;
 use crate::sweep::error::Error;
@@ -19,7 +21,7 @@ use scenario::file::Strategy;
 use scenario::file::procedure::Procedure;
 use scenario::stored_run::StoredRun;
 use scenario::units::counted;
-use scenario::{Blame, Exit, Points, Tested, Verdict, how_to_decide};
+use scenario::{Exit, Points, Tested, Verdict};
 use std::collections::{BTreeMap, BTreeSet};
 
 /// The most signatures that are kept, to bound memory. If a scenario has more, they are probably variants of one cause.
@@ -30,8 +32,6 @@ const DISK_SAMPLE: u64 = 4;
 
 /// The most distinct warnings of runs in a brief report.
 const WARNINGS_SHOWN: usize = 3;
-
-const NOT_RUN: &str = "no seed was run: let the sweep go on for longer, or give it more seeds than shards";
 
 /// Counts over several runs.
 #[derive(Clone, Debug, Default)]
@@ -149,7 +149,7 @@ impl Group {
     /// How many there are, and the facts of the first.
     pub fn lines(&self) -> impl Iterator<Item = String> {
         let count = format!("{}, first seed {}", counted(self.count, "run"), self.first.seed);
-        std::iter::once(count).chain(self.first.facts.iter().cloned())
+        std::iter::once(count).chain(self.first.lines().into_iter())
     }
 }
 
@@ -240,7 +240,7 @@ impl Tally {
             idle_faults: IdleFaults::new(scenario),
             obstacle: Obstacle::of(scenario),
             is_about_crashes: scenario.is_about_crashes(),
-            is_costly: scenario.has_executables(),
+            is_costly: scenario.kind.has_executables(),
             is_regression: options.is_regression(scenario),
             is_brief: options.changed.is_some(),
             quiet_below: options.until_quiet,
@@ -276,8 +276,8 @@ impl Tally {
             self.fail(verdict);
         } else {
             self.passed += 1;
-            self.vacuous += u64::from(verdict.exit == Exit::Vacuous);
-            if let Some(warning) = verdict.warnings.first() {
+            self.vacuous += u64::from(verdict.exit() == Exit::Vacuous);
+            if let Some(warning) = verdict.warnings().first() {
                 self.warned += 1;
                 self.warning.get_or_insert_with(|| (verdict.seed, warning.clone()));
             }
@@ -379,21 +379,6 @@ impl Tally {
         format!("{word}: the next run shows something new with a chance of {chance:.1e} (limit {limit:.1e}; {counts})")
     }
 
-    /// The scenario's result, and the reasons for it.
-    pub fn outcome(&self) -> (Exit, Vec<String>) {
-        if self.counts.runs == 0 && !self.cut_short {
-            return match self.excuse {
-                Some(excuse) => (Exit::Passed, vec![format!("skipped: {excuse}")]),
-                None => (Exit::Vacuous, vec![NOT_RUN.to_owned()]),
-            };
-        }
-        match &self.negative {
-            Some(negative) if negative.found.is_some() || !self.cut_short => negative.outcome(self.counts.runs),
-            Some(_) => (Exit::Vacuous, vec![self.interruption()]),
-            None => self.positive_outcome(),
-        }
-    }
-
     /// Whether it had no run, and the sweep may pass all the same.
     pub fn is_skipped(&self) -> bool {
         self.counts.runs == 0 && !self.cut_short && self.excuse.is_some()
@@ -445,7 +430,7 @@ impl Tally {
 
     /// Whether this run, if it is counted next, is in the [`DISK_SAMPLE`]. The cause of a planted defect is known.
     pub(super) fn samples_disk_of(&self, run: &Verdict) -> bool {
-        let earlier = run.signature.as_ref().and_then(|signature| self.groups.get(signature));
+        let earlier = run.signature().and_then(|signature| self.groups.get(signature));
         let has_room = earlier.map_or(self.groups.len() < GROUPS_MAX, |group| group.count < DISK_SAMPLE);
         run.failed() && has_room && !self.is_negative() && !self.is_costly
     }
@@ -456,7 +441,7 @@ impl Tally {
     }
 
     pub(super) fn fail(&mut self, verdict: &Verdict) {
-        let signature = verdict.signature.clone().unwrap_or_else(|| verdict.exit.word().to_owned());
+        let signature = verdict.signature().unwrap_or(verdict.exit().word()).to_owned();
         if let Some(group) = self.groups.get_mut(&signature) {
             group.count += 1;
         } else if self.groups.len() < GROUPS_MAX {
@@ -475,106 +460,6 @@ impl Tally {
     /// Whether its runs show what the scenario normally reaches.
     pub fn is_typical(&self) -> bool {
         !self.is_regression && !self.is_negative() && !self.cut_short && self.groups.is_empty() && self.counts.runs > 0
-    }
-
-    /// Names the faults, actions, oracles and facts that the scenario asks for, and that no run exercised.
-    fn unmet_requests(&self) -> Vec<String> {
-        let runs = counted(self.counts.runs, "run");
-        let mut lines = Vec::new();
-        for kind in &self.requested_faults {
-            if self.counts.faults.get(kind).is_none_or(|count| count.fired == 0) {
-                let remedy = match kind {
-                    kernel::FaultKind::VersionSkew => {
-                        "give its targets an `other_path` or `other_build`, or run more seeds"
-                    }
-                    _ => "ask for it more often, or run more seeds",
-                };
-                lines.push(format!("fault {} never took effect in {runs}: {remedy}", kind.name()));
-            }
-        }
-        for action in self.actions.iter().filter(|action| !self.reached.contains_key(&*action.done())) {
-            let name = action.name();
-            lines.push(format!("action {name} was never done in {runs}: ask for it earlier, or run more seeds"));
-        }
-        for (oracle, idle) in
-            self.idle.iter().filter(|(oracle, idle)| **idle == self.passed && !self.tested.explains(oracle))
-        {
-            lines.push(format!("oracle {oracle} judged nothing in {}", counted(idle, "run")));
-        }
-        lines.extend(self.tested.sweep_findings().0);
-        lines.extend(demanded::missed(&self.demanded, &self.reached, self.counts.runs));
-        lines
-    }
-
-    fn interruption(&self) -> String {
-        format!("interrupted after {}, in which nothing failed", counted(self.counts.runs, "run"))
-    }
-
-    fn positive_outcome(&self) -> (Exit, Vec<String>) {
-        let worst = self.groups.values().fold(Exit::Passed, |exit, group| exit.or_graver(group.first.exit));
-        if worst != Exit::Passed {
-            let why =
-                format!("{} more failed runs, of more than {GROUPS_MAX} signatures, are not listed", self.unlisted);
-            return (worst, if self.unlisted > 0 { vec![why] } else { Vec::new() });
-        }
-        if self.cut_short {
-            return (Exit::Vacuous, vec![self.interruption()]);
-        }
-        let mut why = self.gaps();
-        why.extend(self.unsettled.clone());
-        why.extend(self.notices.unrepeatable.lines(self.counts.runs, "depended on this machine", 1));
-        for (oracle, Undecided { runs, first_seed }) in &self.undecided {
-            let runs = format!("{}, the first with seed {first_seed}", counted(runs, "run"));
-            why.push(format!("oracle {oracle} left facts undecided in {runs}: {}", how_to_decide(oracle)));
-        }
-        if why.is_empty() && self.conclusive() == 0 && !self.is_regression && !self.is_brief {
-            why.extend(self.notices.why_none_passed());
-        }
-        (if why.is_empty() { Exit::Passed } else { Exit::Vacuous }, why)
-    }
-
-    /// Names what the runs should have exercised, and did not.
-    fn gaps(&self) -> Vec<String> {
-        let missed = || demanded::missed_by_regression(&self.demanded, &self.reached, self.counts.runs);
-        if self.is_regression {
-            // Only its saved run is exempt from the counts. Further seeds are run to check a fix.
-            let is_untested = self.counts.runs > 1 && !self.tested.has_tested();
-            return [missed(), if is_untested { self.tested.run_gaps() } else { Vec::new() }].concat();
-        }
-        let mut why = if self.is_brief { [missed(), self.tested.setup_gaps()].concat() } else { self.unmet_requests() };
-        let runs = self.counts.runs;
-        for (fact, share) in &self.usual {
-            if !self.reached.contains_key(fact.as_str()) && share.is_missed_in(runs - self.aimed) {
-                let counts = format!("in {} of {} before, in 0 of {runs} now", share.seen, counted(share.of, "run"));
-                why.push(format!("fact {fact} has fallen silent: {counts}; if that is intended, sweep with --learn"));
-            }
-        }
-        why.extend(self.amounts.complaints());
-        why
-    }
-}
-
-impl Negative {
-    fn outcome(&self, runs: u64) -> (Exit, Vec<String>) {
-        let defect = self.defect;
-        let caught_by = self.caught_by.unwrap_or("any oracle");
-        let seeds = counted(runs, "seed");
-        let Some(found) = &self.found else {
-            return (Exit::Violated, vec![format!("defect {defect} was missed by {caught_by} in {seeds}")]);
-        };
-        // A planted loop may well end at a limit, but neither a gap nor a slow or broken machine catches a defect.
-        if found.is_late() || matches!(found.blame, Some(Blame::Simulator | Blame::Machine)) {
-            return (found.exit, vec![format!("the search for defect {defect} was stopped at seed {}", found.seed)]);
-        }
-        let by = found.caught_by(self.caught_by);
-        if self.caught_by.is_none_or(|caught_by| caught_by == by) {
-            return (Exit::Passed, vec![format!("defect {defect} caught by {by} after {seeds} (seed {})", found.seed)]);
-        }
-        let why = format!(
-            "defect {defect} was to be caught by {caught_by}, but seed {} was first stopped by {by}",
-            found.seed
-        );
-        (Exit::Violated.or_graver(found.exit), vec![why])
     }
 }
 

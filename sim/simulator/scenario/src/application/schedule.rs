@@ -1,0 +1,62 @@
+//! The phases of a run with executables, which follow their work instead of fixed limits.
+
+use super::deadline;
+use super::rounds::Rounds;
+use super::storm::Storm;
+use super::watch::Watch;
+use crate::draw::setup::Drawn;
+use crate::engine::Engine;
+use crate::engine::schedule::{Remaining, Schedule, WatchState};
+use crate::file::Scenario;
+
+/// The state of one run's schedule.
+#[derive(Clone)]
+pub(crate) struct FollowsWork {
+    storm: Storm,
+    rounds: Rounds,
+    watch: Option<Watch>,
+}
+
+impl FollowsWork {
+    pub fn new(scenario: &Scenario, drawn: &Drawn) -> FollowsWork {
+        FollowsWork { storm: Storm::new(scenario, drawn), rounds: Rounds::default(), watch: None }
+    }
+}
+
+impl Schedule for FollowsWork {
+    fn is_storm_over(&mut self, run: &mut Engine, _: bool) -> bool {
+        self.storm.is_over(run, &mut self.rounds)
+    }
+
+    fn note_healing(&mut self) {
+        self.rounds = Rounds::default();
+    }
+
+    fn after_healing(&mut self, run: &mut Engine, is_time_up: bool) -> Remaining {
+        if self.watch.is_none() && self.is_worth_watching(run) {
+            self.watch = Some(Watch::new(run));
+            run.alarm = run.later_alarm();
+        }
+        match &mut self.watch {
+            Some(watch) => watch.go_on(run, &mut self.rounds),
+            None if is_time_up => deadline::extend(run),
+            None => Remaining::Some,
+        }
+    }
+
+    fn watch(&self) -> Option<WatchState> {
+        self.watch.as_ref().map(Watch::state)
+    }
+
+    fn clone_box(&self) -> Box<dyn Schedule> {
+        Box::new(self.clone())
+    }
+}
+
+impl FollowsWork {
+    /// Whether the clients are done, and a command or a server could still report something.
+    fn is_worth_watching(&self, run: &Engine) -> bool {
+        let may_report = || self.storm.has_own_checks || run.judge.has_reporting_server();
+        run.check.is_none() && run.judge.are_clients_done() && may_report()
+    }
+}

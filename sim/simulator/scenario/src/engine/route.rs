@@ -1,0 +1,63 @@
+//! What a run must know about the other runs of its seed.
+//!
+//! An engine never starts another run. [`conclude`](crate::run::conclude) makes those, and records their results here.
+//! A new engine that is given the same route repeats the run that decided the verdict, so every tool shows that run.
+
+use crate::draw::liveness::Check;
+use contract::Time;
+
+/// The way from the start of a seed to the run that decides its verdict. The default is the seed's own run.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct Route {
+    /// The liveness check that the run turns into.
+    pub(crate) check: Option<Check>,
+    /// Each of these takes the place of a first leap of the clocks, in this order.
+    pub(crate) watch_changes: Vec<WatchChange>,
+    /// Whether ids also vanish from a list, or a check also fails in the end, if there are no faults.
+    pub(crate) relapses_without_faults: bool,
+    /// Whether the knob at a far end of its range also stalls a run without faults.
+    pub(crate) stalls_without_faults: bool,
+    /// Whether this is the run without faults, which gets a whole watch so that it is comparable.
+    pub(crate) is_control: bool,
+}
+
+impl Route {
+    /// The route into the copy for a liveness check, or that of the seed's own run.
+    pub fn to_check(check: Option<Check>) -> Route {
+        Route { check, ..Route::default() }
+    }
+
+    /// The liveness check that the run turns into.
+    pub fn check(&self) -> Option<&Check> {
+        self.check.as_ref()
+    }
+}
+
+/// A more careful way to go on with a watch.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) struct WatchChange {
+    pub mode: WatchMode,
+    /// Whether a run without faults has shown that the jobs take less time than the system is awake after a leap.
+    pub has_quick_jobs: bool,
+}
+
+/// How readily a watch lets the clocks leap.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum WatchMode {
+    /// Skips the leaps if they are expensive and nothing is outstanding.
+    SkipIfIdle,
+    /// Always reaches the end of the watch.
+    Full,
+    /// Waits without a leap for as long as it can afford, and then stops at every landing.
+    Thorough,
+    /// Like `Thorough`, but ends rather than leap while a long job may be running.
+    NoLeapDuringJobs,
+    /// Never leaps, and ends at this time.
+    NoLeapUntil(Time),
+}
+
+impl WatchMode {
+    pub fn is_thorough(self) -> bool {
+        matches!(self, WatchMode::Thorough | WatchMode::NoLeapDuringJobs)
+    }
+}

@@ -1,0 +1,91 @@
+//! Makes all the runs that the verdict of one seed needs, and returns the one that decides it.
+//!
+//! | further run | when | module |
+//! |---|---|---|
+//! | a copy that heals only a core | for each liveness check, if the run has passed | `copies` |
+//! | the same watch with fewer leaps of the clocks | if the run has failed after a leap | `confirmation` |
+//! | the run without faults | if a stall or a relapse may not need any | `control` |
+
+use super::confirmation::{Attempt, confirm};
+use super::control::{Control, control_run};
+use super::copies::Copies;
+use crate::engine::{End, Engine, Milestone, Phase};
+
+/// Takes a run that has not begun to its verdict. Returns the run that decides it, which is over.
+pub fn conclude(run: Engine) -> Engine {
+    conclude_observed(run, |_| {})
+}
+
+/// Like [`conclude`]. Calls `after_slice` after each slice of the first run, whose events it must not change.
+pub fn conclude_observed(run: Engine, mut after_slice: impl FnMut(&mut Engine)) -> Engine {
+    assert_eq!(run.world().events(), 0, "a control run starts where this one does");
+    // A copy of the world is not free, and most runs need none.
+    let start = (run.far_knob.is_some() || run.judge.final_checks.are_open()).then(|| run.clone());
+    let start = || start.clone().expect("only a far knob or a final check leads to a control run");
+    decide(run, &Control::new(&start), &mut after_slice)
+}
+
+/// Like [`conclude`], for a run into which the caller has injected faults. `start` makes it as it was before any event.
+pub fn conclude_begun(run: Engine, start: &dyn Fn() -> Engine) -> Engine {
+    decide(run, &Control::new(start), &mut |_| {})
+}
+
+fn decide(run: Engine, control: &Control<'_>, after_slice: &mut dyn FnMut(&mut Engine)) -> Engine {
+    let mut copies = Copies::default();
+    let first = attempt(run, control, &mut copies, after_slice);
+    // A watch is repeated from long after the last liveness check, so it makes no copies of its own.
+    let run = confirm(first, control, &|again| attempt(again, control, &mut Copies::default(), &mut |_| {}));
+    copies.check(run, |copy| {
+        copy.run_out();
+        explain_stall(copy, control);
+    })
+}
+
+/// Takes one run to its end, and answers what it cannot know by itself.
+fn attempt(
+    mut run: Engine,
+    control: &Control<'_>,
+    copies: &mut Copies,
+    after_slice: &mut dyn FnMut(&mut Engine),
+) -> Attempt {
+    let mut before_leap = None;
+    while !run.is_over() {
+        let was_storm = run.is_in_safety_phase();
+        run.advance_for(copies);
+        copies.end_slice(&run);
+        if was_storm && run.is_in_liveness_phase() {
+            copies.note_healing(&run);
+        }
+        match run.schedule.watch().and_then(|watch| watch.next) {
+            Some(Milestone::FirstLeap) => before_leap = Some(run.clone()),
+            Some(Milestone::Relapse) => run.route.relapses_without_faults = relapses_without_faults(&run, control),
+            None => {}
+        }
+        after_slice(&mut run);
+    }
+    explain_stall(&mut run, control);
+    Attempt { run, before_leap }
+}
+
+/// Results may expire by design, which a run without faults shows.
+fn relapses_without_faults(run: &Engine, control: &Control<'_>) -> bool {
+    let relapses = |control: Engine| control.end() == Some(&End::Late) || control.judge.final_checks.has_relapsed();
+    run.world().decisions().is_empty() || relapses(control_run(control.of(run)))
+}
+
+/// Finds out whether a knob at a far end of its range also keeps a run without faults from finishing.
+fn explain_stall(run: &mut Engine, control: &Control<'_>) {
+    if !run.has_unexplained_stall() {
+        return;
+    }
+    let mut control = control.of(run);
+    // Faults undo work, so a knob that takes half of the time without them may take all of it with them.
+    if let Phase::Calm(deadline) = &mut control.phase {
+        deadline.0 /= 2;
+    }
+    match control_run(control).end() {
+        Some(End::NotConverged | End::Exhausted) => run.blame_far_knob(),
+        Some(End::Late) => run.phase = Phase::Over(End::Late),
+        _ => {}
+    }
+}
