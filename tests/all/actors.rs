@@ -161,7 +161,7 @@ fn failures(text: &str) -> BTreeMap<String, String> {
     let registry = Registry::of(roles(), []);
     let scenario = Scenario::parse("till.toml", text, &registry).unwrap();
     let verdicts = (0..100).map(|seed| scenario.run(&registry, seed, scenario::run::Keep::LITTLE).unwrap().verdict);
-    verdicts.rev().filter_map(|verdict| Some((verdict.signature()?, verdict.lines().join("\n")))).collect()
+    verdicts.rev().filter_map(|verdict| Some((verdict.signature()?.to_owned(), verdict.lines().join("\n")))).collect()
 }
 
 fn signatures(text: &str) -> Vec<String> {

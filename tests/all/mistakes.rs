@@ -133,7 +133,7 @@ fn an_id_that_is_open_to_another_receiver_is_refused() {
     let registry = Registry::of(roles(), []);
     let with =
         |habit| verdict(&format!("nodes = {{ echo = 1, repeater = 1 }}\nknobs.repeater.habit = '{habit}'"), &registry);
-    let said = with("fans out").facts.join("\n");
+    let said = with("fans out").lines().join("\n");
     assert!(said.contains("still open to another receiver") && said.contains("mistakes.rs"), "{said}");
     assert!(!with("fails over").failed() && !with("repeats").failed());
 }

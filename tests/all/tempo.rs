@@ -263,7 +263,7 @@ fn some_seeds_lower_a_limit_unless_the_file_forbids_it() {
     let rotations = |rest: &str| {
         let scenario = scenario(ONE, rest);
         let verdicts: Vec<Verdict> = (0..100).map(|seed| verdict(&scenario, seed)).collect();
-        assert!(verdicts.iter().all(|it| it.exit == Exit::Passed));
+        assert!(verdicts.iter().all(|it| it.exit() == Exit::Passed));
         let rotated = verdicts.iter().filter(|it| it.coverage.contains_key("echo.rotated"));
         rotated.inspect(|it| assert_eq!(it.coverage["system.lowered"], 1)).count()
     };
@@ -292,9 +292,9 @@ fn nothing_is_broken_for_good_before_the_first_success_if_the_budget_says_so() {
 fn a_knob_reaches_both_ends_and_need_converge_there_only_if_the_file_sets_it() {
     let open = scenario("nodes = { echo = 1 }\nlimits = { requests = 5 }", "");
     let at = |quota: u64| drawn(&open).into_iter().find(|it| it.knobs[0].get("quota") == quota).unwrap().seed;
-    assert_eq!(verdict(&open, at(1_000_000_000)).warnings, [""; 0]);
+    assert_eq!(verdict(&open, at(1_000_000_000)).warnings(), [""; 0]);
     let starved = verdict(&open, at(1));
-    assert!(!starved.failed() && starved.warnings[0].contains("the seed drew echo.quota = 1;"), "{starved:?}");
+    assert!(!starved.failed() && starved.warnings()[0].contains("the seed drew echo.quota = 1;"), "{starved:?}");
     let fixed = scenario("nodes = { echo = 1 }\nlimits = { requests = 5 }\nknobs.echo.quota = 1", "");
-    assert_eq!(verdict(&fixed, at(1)).exit, Exit::NotConverged);
+    assert_eq!(verdict(&fixed, at(1)).exit(), Exit::NotConverged);
 }

@@ -87,7 +87,7 @@ fn check(origin: &Scenario, shrunk: &Shrunk, registry: &Registry) -> anyhow::Res
     }
     let signature = |scenario: &Scenario| {
         let finished = scenario.run(registry, scenario.seed.unwrap_or_default(), Keep::LITTLE);
-        finished.map(|it| it.verdict.signature()).map_err(|error| anyhow!("{error}"))
+        finished.map(|it| it.verdict.signature().map(str::to_owned)).map_err(|error| anyhow!("{error}"))
     };
     ensure!(signature(&small)?.as_ref() == Some(&shrunk.signature), "it does not show the failure");
     small.expect.defect = None;

@@ -49,5 +49,5 @@ fn a_shrunk_file_of_a_hosted_function_replays() {
     let registry = registry();
     let scenario = Scenario::load(&format!("{FIXTURES}/{THIRD}/hosted/unsynced.toml"), &registry).unwrap();
     let verdict = scenario.run(&registry, scenario.saved_seed().unwrap(), Keep::of(false)).unwrap().verdict;
-    assert_eq!(verdict.signature(), scenario.expect.signature);
+    assert_eq!(verdict.signature(), scenario.expect.signature.as_deref());
 }

@@ -4,7 +4,6 @@ use crate::disk::{has_restarted, struck, sync};
 use crate::harness::{alone, said, say};
 use facade::hosted::Sim;
 use scenario::Scenario;
-use scenario::engine::Engine;
 use scenario::run::Keep;
 use std::collections::BTreeSet;
 use std::fs::{self, File, Permissions};
@@ -26,7 +25,7 @@ fn needs(server: impl Fn() + Copy + 'static, profile: &str) -> Vec<String> {
     for mut run in
         (0..24).map(|seed| model.run(&registry, seed, Keep::LITTLE).unwrap()).filter(|it| it.verdict.failed())
     {
-        model.diagnose_disk(&registry, &mut run.verdict, None, &Engine::run);
+        model.diagnose_disk(&registry, &mut run.verdict, None, &|engine| scenario::run::conclude(engine).ended());
         labels.insert(run.verdict.disk.as_ref().map_or("nothing".to_owned(), |it| it.label()));
     }
     labels.into_iter().collect()

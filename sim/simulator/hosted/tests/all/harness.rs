@@ -21,8 +21,8 @@ pub fn ended(sim: &Sim, seed: u64) -> Ended {
 /// What the programs of a passing run said, in order.
 #[track_caller]
 pub fn said(sim: &Sim, seed: u64) -> Vec<String> {
-    let Ended { end, history, waits, .. } = ended(sim, seed);
-    assert_eq!(end, End::Converged, "seed {seed}: {waits:?}");
+    let Ended { end, history, world, .. } = ended(sim, seed);
+    assert_eq!(end, End::Converged, "seed {seed}: {:?}", world.waiting());
     let text = |fact: &Fact| fact.text("what").filter(|_| fact.kind == "test.said").map(str::to_owned);
     history.iter().filter_map(|seen| text(&seen.mark)).collect()
 }

@@ -96,7 +96,9 @@ fn first_signature<S: Store>(faults: &[FaultKind], more_knobs: &str, seeds: u64)
     let sim = Sim::new().store::<S>().faults(faults.iter().copied()).with(&format!("{knobs}\n{more_knobs}"));
     let registry = sim.registry();
     let scenario = Scenario::parse("test.toml", &sim.scenario(), &registry).unwrap_or_else(|error| panic!("{error}"));
-    (0..seeds).find_map(|seed| scenario.run(&registry, seed, run::Keep::LITTLE).unwrap().verdict.signature())
+    (0..seeds).find_map(|seed| {
+        scenario.run(&registry, seed, run::Keep::LITTLE).unwrap().verdict.signature().map(str::to_owned)
+    })
 }
 
 #[test]

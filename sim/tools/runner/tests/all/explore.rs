@@ -87,7 +87,7 @@ fn a_failure_of_a_fork_replays_and_shrinks_to_a_file_that_fails_the_same_way() {
     assert_eq!(shrunk.exit, Exit::Passed, "{}{}", shrunk.out, shrunk.err);
     let small = Scenario::load(&out, &registry()).unwrap_or_else(|_| panic!("the shrunk file is sound"));
     assert!(small.forks.len() <= verdict.forks.len());
-    assert_eq!(small.expect.signature, verdict.signature());
+    assert_eq!(small.expect.signature.as_deref(), verdict.signature());
     let again = command(&registry(), &["replay", &out]);
     assert!(again.out.contains("it still fails the same way"), "{}", again.out);
 }
@@ -112,7 +112,7 @@ fn a_forked_run_goes_as_its_root_up_to_the_fork_and_the_same_by_steps() {
         while !matches!(steps.phase(), Phase::Over(_)) {
             steps.step();
         }
-        let (one, other) = (forks.run().world, steps.run().world);
+        let (one, other) = (forks.ended().world, steps.ended().world);
         assert_eq!(one.fingerprint(), other.fingerprint(), "seed {seed}");
         let plain = passing().run(&registry, seed, Keep::LITTLE).unwrap().verdict;
         forked += u64::from(plain.virtual_time > at.0);

@@ -6,7 +6,6 @@ use crate::quorum::{QUORUM, needs_the_first, quorum_registry};
 use contract::{NodeId, Observed, ProcessId};
 use oracles::{DynOracle, OracleKind, Violation};
 use runner::{Exit, Scenario};
-use scenario::engine::Phase;
 use scenario::liveness::AT_THE_END;
 use serde_json::Value;
 use std::collections::BTreeSet;
@@ -108,14 +107,15 @@ fn a_copy_with_nothing_broken_gets_the_same_verdict_whether_it_runs_or_reads_the
         let drawn = scenario.draw(seed, 0, false).expect("it can be built");
         let mut reading = scenario.checked_engine(&registry, &drawn);
         reading.checks.retain(|check| check.at == AT_THE_END);
-        // Slice by slice, every copy runs.
+        // Only the last copy is checked by the run's own facts, so the first of two equal ones always runs.
         let mut running = reading.clone();
-        while !matches!(running.phase(), Phase::Over(_)) {
-            running.advance();
+        if let (Some(at), Some(check)) = (reading.clone().ended().healed_at, reading.checks.back()) {
+            running.checks = vec![scenario::liveness::Check { at, ..check.clone() }; 2].into();
         }
-        let [read, ran] = [reading, running].map(|it| scenario.finish(seed, it.run()).verdict);
+        let [read, ran] =
+            [reading, running].map(|it| scenario.finish(seed, scenario::run::conclude(it).ended()).verdict);
         assert_eq!(read, ran, "seed {seed}");
-        exits.push(read.exit);
+        exits.push(read.exit());
     }
     assert!([Exit::Passed, Exit::Violated, Exit::NotConverged].iter().all(|exit| exits.contains(exit)), "{exits:?}");
 }
@@ -285,10 +285,10 @@ fn a_loss_is_no_lie_where_faults_destroyed_more_than_the_budget_allows() {
         scenario.run(&registry(), 1, scenario::run::Keep::LITTLE).expect("it can be built").verdict
     };
     let within = judge("damage = { teller = 1 }");
-    assert_eq!((within.exit, within.invariant.as_deref()), (Exit::Violated, Some("K1")));
+    assert_eq!((within.exit(), within.invariant()), (Exit::Violated, Some("K1")));
     let beyond = judge("unsurvivable = true");
-    assert_eq!((beyond.exit, beyond.warnings.len()), (Exit::Passed, 1), "{:?}", beyond.facts);
-    let warning = &beyond.warnings[0];
+    assert_eq!((beyond.exit(), beyond.warnings().len()), (Exit::Passed, 1), "{:?}", beyond.lines());
+    let warning = &beyond.warnings()[0];
     assert!(
         warning.starts_with("hopeless: promise/K1: a kept number is gone after a restart, faults destroyed"),
         "{warning}"

@@ -39,7 +39,7 @@ fn reproductions(text: &str, registry: &Registry) -> Vec<Shrunk> {
         let shrunk = shrunk(&scenario, registry, failure.seed);
         let mut small = parse(&shrunk.text, registry);
         let seed = small.seed.unwrap();
-        assert_eq!(verdict(&small, registry, seed).signature(), failure.signature, "{}", shrunk.text);
+        assert_eq!(verdict(&small, registry, seed).signature(), failure.signature(), "{}", shrunk.text);
         small.expect.defect = None;
         assert_eq!(verdict(&small, registry, seed).signature(), None, "{}", shrunk.text);
         assert_eq!(small.limits.liveness, scenario.limits.liveness);
@@ -216,7 +216,7 @@ fn the_debugger_steps_through_the_copy_that_fails() {
             let fingerprint = debugger.timeline.here.engine.world().fingerprint();
             match command {
                 "back 50" => assert!(said.contains("healed copy, must converge"), "{said}"),
-                _ => assert_eq!((debugger.exit(), Some(fingerprint)), (failure.exit, failure.fingerprint)),
+                _ => assert_eq!((debugger.exit(), Some(fingerprint)), (failure.exit(), failure.fingerprint)),
             }
         }
     }

@@ -26,7 +26,7 @@ fn shrunk(file: &str, seed: &str, more: &[&str]) -> Json {
 /// scenario.
 fn signature(text: &str) -> Option<String> {
     let scenario = Scenario::parse("shrunk.toml", text, &registry()).ok()?;
-    scenario.run(&registry(), scenario.seed?, Keep::LITTLE).ok()?.verdict.signature()
+    scenario.run(&registry(), scenario.seed?, Keep::LITTLE).ok()?.verdict.signature().map(str::to_owned)
 }
 
 #[test]
