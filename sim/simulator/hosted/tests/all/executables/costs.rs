@@ -9,7 +9,7 @@ use runner::{Console, Exit, Registry};
 use std::cell::RefCell;
 use std::fs;
 use std::io::{self, Write};
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 use std::sync::atomic::{AtomicUsize, Ordering::Relaxed};
 
 /// Each test has its own counter of runs.
@@ -119,11 +119,6 @@ fn failing_run(project: &Project) -> String {
     format!("@/test.toml --seed {}", scenario::token::Token::parse(&token).unwrap().seed)
 }
 
-fn paths(folder: &Path) -> Vec<PathBuf> {
-    let entries = fs::read_dir(folder).into_iter().flatten().map(|entry| entry.unwrap().path());
-    entries.flat_map(|path| [paths(&path), vec![path]].concat()).collect()
-}
-
 #[test]
 fn the_story_takes_one_run_after_the_verdict_and_the_disk_is_diagnosed_once_after_both() {
     let project = fragile("power_loss", 4);
@@ -202,69 +197,4 @@ fn one_ctrl_c_ends_every_phase_and_leaves_the_failure() {
         let shrink = format!("shrink {} --time 1h --jobs 1", failing_run(&project));
         assert_eq!(counted::<4>(&project, Exit::Passed, &shrink).runs, 5);
     }
-}
-
-#[test]
-fn a_refused_resumption_leaves_the_report() {
-    let project = Project::of(
-        "project = '.'\nprogram.client.step = 'sh step.sh'\nprogram.web.command = 'sleep 99'\nlimits.requests = 1
-        expect.oracles = ['convergence']",
-    );
-    let (project, sweep) = (project.with("step.sh", "true"), "sweep @/test.toml --seeds 1..2 --out @/out --resume");
-    project.expect(Exit::Passed, sweep);
-    let before = paths(&project.0.path().join("out"));
-    let project = project.with("step.sh", "true; true");
-    project.says(Exit::Usage, sweep, &["step.sh has changed"]);
-    assert!(before.iter().any(|path| path.ends_with("summary.json")) && paths(&project.0.path().join("out")) == before);
-}
-
-#[test]
-fn no_report_has_a_secret_that_a_node_has_printed_sent_or_written() {
-    if skip::lacks("busybox") {
-        return;
-    }
-    let project = Project::of(
-        r#"secrets = 'private'
-        limits = { requests = 1, watch = '1s' }
-        env.KEY = '{{secret.KEY}}'
-        program.client.step = 'echo "{{step.id}} $KEY $KEY $KEY $KEY $KEY $KEY $KEY $KEY" | busybox nc web 80'
-        [program.web]
-        command = 'test -e once || { touch once; echo "no $KEY"; exit 1; }; busybox nc -ll -p 80 -e sh -c "head -n 1 >>got"'
-        finally = 'cat got; false'"#,
-    );
-    let project = project.with("private", "KEY = 'correct-horse'");
-    let mut said = project.expect(Exit::Violated, "sweep @/test.toml --seeds 1..2 --out @/out --junit @/out/junit.xml");
-    for form in ["--text --perfetto @/out/trace.json", "--json", "--out @/out/page.html"] {
-        said += &project.expect(Exit::Violated, &format!("explain @/test.toml --seed 1 {form}"));
-    }
-    assert!(said.contains("***") && !said.contains("corr"), "{said}");
-    for path in paths(&project.0.path().join("out")) {
-        assert!(!String::from_utf8_lossy(&fs::read(&path).unwrap_or_default()).contains("correct-"), "{path:?}");
-    }
-    assert!(fs::read_to_string(failure(&project).join("web-0/disk/got")).unwrap().ends_with(" *** ***\n"));
-}
-
-#[test]
-fn the_folder_can_be_uploaded_and_has_no_private_file() {
-    let project = Project::of(
-        r#"project = '.'
-        [program.web]
-        command = 'echo 1 >"/a:b|c*?<>"; echo 2 >/a%3Ab; cp /etc/web.env /copy; : >>key; echo 3 >>log; sleep 99'
-        finally = 'false'
-        files.'/etc/web.env'.from = '.env'
-        files.'/etc/named.env'.from = 'named.env'"#,
-    );
-    let project = project.with(".env", "secret-1").with("named.env", "secret-2 {{node.name}}");
-    let project = project.with("key", "secret-3").with("log", "2\n");
-    project.expect(Exit::Violated, "sweep @/test.toml --seeds 1..2 --out @/out --shrink-time 0");
-    for path in paths(&project.0.path().join("out")) {
-        assert!(!path.to_str().unwrap().contains(['"', ':', '<', '>', '|', '*', '?']), "{path:?}");
-        assert!(!String::from_utf8_lossy(&fs::read(&path).unwrap_or_default()).contains("secret-"), "{path:?}");
-    }
-    let read = |path: &str| fs::read_to_string(failure(&project).join("web-0").join(path)).unwrap();
-    assert_eq!(
-        ["a%3Ab%7Cc%2A%3F%3C%3E", "a%253Ab", "app/log"].map(|it| read(&format!("disk/{it}"))),
-        ["1\n", "2\n", "2\n3\n"]
-    );
-    assert!(read("output.log").contains("\"/etc/web.env\" is missing from disk/"));
 }

@@ -46,16 +46,6 @@ fn a_counting_loop_is_interrupted_before_the_limit() {
 }
 
 #[test]
-fn a_loop_may_call_functions_that_are_bound_lazily() {
-    project("locks", 0.1, "").expect(Exit::Passed, "run @/test.toml");
-}
-
-#[test]
-fn a_thread_that_keeps_waking_itself_lets_time_pass_after_few_rounds() {
-    project("wakes_itself", 0.02, "").expect(Exit::Passed, "run @/test.toml");
-}
-
-#[test]
 fn wake_ups_take_virtual_time_unless_they_carry_data() {
     let program = super::build("wake_ups", &[]);
     for name in ["eventfd", "pipe", "sockets", "futex", "timer", "sleep", "signal", "semaphores", "threads", "work"] {

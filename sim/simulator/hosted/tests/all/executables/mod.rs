@@ -1,8 +1,8 @@
 //! Executables as nodes. The programs are in C, and are built here.
+//!
+//! These tests need the Rust interface, a browser, or real Linux to compare with. A test that only gives the command
+//! line a scenario is a case in `tests/verdicts`.
 
-mod applications;
-mod assertions;
-mod bytecode;
 mod checkpoints;
 mod costs;
 mod gaps;
@@ -11,23 +11,10 @@ mod ipc;
 pub mod linux;
 mod locks;
 mod loops;
-mod messages;
-mod neighbours;
-mod new;
 mod overlay;
-mod own_steps;
 mod pages;
-mod points;
-mod races;
-mod saved;
-mod servers;
-mod slips;
-mod starts;
 mod stops;
-mod test_templates;
 mod tools;
-mod verdicts;
-mod watch;
 
 use std::path::{Path, PathBuf};
 use std::process::Command;
