@@ -41,8 +41,9 @@ fn run() -> Result<ExitCode> {
         let driver = Driver::new(&package, program(&package)?, Path::new(env!("CARGO_TARGET_TMPDIR")).join("verdicts"));
         failures = run_all(&driver, &names, &options);
     }
-    for (name, error) in &failures {
-        println!("\n---- {name} ----\n{error:#}");
+    if !failures.is_empty() {
+        println!("\nfailures:");
+        failures.iter().for_each(|name| println!("    {name}"));
     }
     println!(
         "\ntest result: {}. {} passed; {} failed; 0 ignored; 0 measured; {} filtered out; finished in {:.2}s\n",
@@ -63,23 +64,21 @@ fn program(package: &Path) -> Result<PathBuf> {
     program.with_context(|| format!("there is no file {}; {advice}", path.display()))
 }
 
-/// Returns the failures, ordered by name.
-fn run_all<'a>(driver: &Driver, names: &[&'a String], options: &Options) -> Vec<(&'a String, anyhow::Error)> {
+/// Returns the names of the cases that have failed, in order.
+fn run_all<'a>(driver: &Driver, names: &[&'a String], options: &Options) -> Vec<&'a String> {
     let queue = Mutex::new(names.iter().copied());
     let next = || queue.lock().expect("no thread panics with the queue").next();
-    let work = || {
-        let results = std::iter::from_fn(next).map(|name| (name, run_one(driver, name, options.is_quiet)));
-        Vec::from_iter(results.filter_map(|(name, result)| Some((name, result.err()?))))
-    };
+    let work = || Vec::from_iter(std::iter::from_fn(next).filter(|name| !passes(driver, name, options.is_quiet)));
     let mut failures = thread::scope(|scope| {
         let workers = Vec::from_iter((0..options.threads.get()).map(|_| scope.spawn(work)));
         Vec::from_iter(workers.into_iter().flat_map(|worker| worker.join().expect("cases panic in their own threads")))
     });
-    failures.sort_by_key(|(name, _)| *name);
+    failures.sort();
     failures
 }
 
-fn run_one(driver: &Driver, name: &str, is_quiet: bool) -> Result<()> {
+/// Prints a failure at once, because the other cases may take minutes.
+fn passes(driver: &Driver, name: &str, is_quiet: bool) -> bool {
     let began = Instant::now();
     // `skip` reports the name of its thread, and panics in CI.
     let result = thread::scope(|scope| {
@@ -87,11 +86,13 @@ fn run_one(driver: &Driver, name: &str, is_quiet: bool) -> Result<()> {
             thread::Builder::new().name(name.to_owned()).spawn_scoped(scope, || driver.run(name, skip::lacks))?;
         case.join().unwrap_or_else(|_| Err(anyhow!("the driver has panicked; its message is above")))
     });
-    if !is_quiet {
-        let outcome = if result.is_ok() { "ok" } else { "FAILED" };
-        println!("test {name} ... {outcome} <{:.1}s>", began.elapsed().as_secs_f64());
+    let seconds = began.elapsed().as_secs_f64();
+    match &result {
+        Ok(()) if is_quiet => {}
+        Ok(()) => println!("test {name} ... ok <{seconds:.1}s>"),
+        Err(error) => println!("test {name} ... FAILED <{seconds:.1}s>\n{error:#}\n"),
     }
-    result
+    result.is_ok()
 }
 
 struct Options {
