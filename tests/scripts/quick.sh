@@ -54,8 +54,8 @@ select_changed() {
 tested_elsewhere() {
     case $1 in
         sim) echo sim/simulator/hosted tests/verdicts ;;
-        sim/simulator/scenario | sim/tools/explain | sim/tools/search) echo sim/tools/runner tests/verdicts ;;
-        sim/simulator/hosted | sim/simulator/kernel | sim/simulator/oracles | sim/tools/runner) echo tests/verdicts ;;
+        sim/simulator/hosted | sim/simulator/kernel | sim/simulator/oracles | sim/simulator/scenario) echo tests/verdicts ;;
+        sim/tools/explain | sim/tools/runner | sim/tools/search) echo tests/verdicts ;;
     esac
 }
 
