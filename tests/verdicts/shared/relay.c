@@ -33,6 +33,8 @@ static const char *ask(const char *peer) {
     struct pollfd wanted = {.fd = socket(AF_INET, SOCK_STREAM | SOCK_NONBLOCK, 0), .events = POLLOUT};
     connect(wanted.fd, found->ai_addr, found->ai_addrlen);
     freeaddrinfo(found);
+    // A write that may not block can be short.
+    fcntl(wanted.fd, F_SETFL, 0);
     const char *error = NULL, request[] = "GET / HTTP/1.1\r\n\r\n";
     char reply[16] = "";
     if (poll(&wanted, 1, 500) != 1) error = "too late";
@@ -57,7 +59,7 @@ static void serve(const char *peer) {
         int client = accept(listener, NULL, NULL);
         recv(client, request, sizeof request, MSG_WAITALL);
         int is_down = (is_restarted && time(NULL) < began + 2) || (peer && ask(peer));
-        send(client, is_down ? "HTTP/1.1 503" : "HTTP/1.1 200", 12, MSG_NOSIGNAL | MSG_WAITALL);
+        send(client, is_down ? "HTTP/1.1 503" : "HTTP/1.1 200", 12, MSG_NOSIGNAL);
         close(client);
     }
 }

@@ -11,7 +11,7 @@ use std::time::Duration;
 /// Some of 100 seeds fails, does so again, and passes without preemption.
 #[track_caller]
 fn finds(sim: Sim) {
-    let fails = |sim: &Sim, seed| matches!(ended(sim, seed).end, End::Panicked(it) if it.message.contains("raced"));
+    let fails = |sim: &Sim, seed| matches!(ended(sim, seed).end, End::Panicked(it) if it.to_string().contains("raced"));
     let seed = (0..100).find(|seed| fails(&sim, *seed)).expect("a seed finds the race");
     assert!(fails(&sim, seed));
     assert_eq!(ended(&sim.with("swarm.preempt = false"), seed).end, End::Converged);

@@ -78,7 +78,8 @@ fn the_coarse_clocks_agree_with_the_system_call_and_need_none() {
 #[test]
 fn a_race_between_two_calls_is_found_and_repeats() {
     let sim = client(&STATIC, &["race"]);
-    let is_lost = |seed: &u64| matches!(ended(&sim, *seed).end, End::Panicked(it) if it.message.contains("== 2000"));
+    let is_lost =
+        |seed: &u64| matches!(ended(&sim, *seed).end, End::Panicked(it) if it.to_string().contains("== 2000"));
     let seed = (0..100).find(is_lost).expect("an update is lost");
     assert_eq!(ended(&sim, seed).world.fingerprint(), ended(&sim, seed).world.fingerprint());
 }
