@@ -266,7 +266,7 @@ fn ended(end: End, os: &Os, host: &mut dyn Host) -> Result<(), Halt> {
 fn halt(why: String, os: &Os, host: &mut dyn Host) -> Result<(), Halt> {
     // A real host carries no connections on, so their peers must not wait for the rest.
     if !os.outside.is_simulated {
-        for (to, packet) in os.orphans(0).map(Orphans::reset_unfinished).unwrap_or_default() {
+        for (to, packet) in os.orphans(0).map_or_default(Orphans::reset_unfinished) {
             host.send(to, Box::new(packet));
         }
     }

@@ -215,7 +215,7 @@ impl Setup {
             plain_words(&self.fill(command)?)
                 .ok_or_else(|| format!("`{command}` needs a shell, but the image has none"))?
         } else {
-            let script = self.executable().map(|it| it.with_exec(command)).unwrap_or_default();
+            let script = self.executable().map_or_default(|it| it.with_exec(command));
             vec![SHELL.to_owned(), "-c".to_owned(), shell::guarded(&self.fill(&script)?)]
         };
         let args = words.iter().map(|word| c_string(word)).collect::<Result<_, _>>()?;

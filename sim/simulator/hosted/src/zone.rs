@@ -31,7 +31,7 @@ impl Zone {
 
     /// The IPv4 and then the IPv6 addresses of a name, with the nodes in a drawn order. An unknown name has none.
     pub fn addresses(&self, name: &str, order: impl FnOnce() -> Random) -> Vec<IpAddr> {
-        let name = name.strip_suffix('.').unwrap_or(name);
+        let name = name.trim_suffix('.');
         if name.eq_ignore_ascii_case(LOCALHOST) {
             return vec![Ipv4Addr::LOCALHOST.into(), Ipv6Addr::LOCALHOST.into()];
         }

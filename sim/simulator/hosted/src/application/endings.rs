@@ -53,7 +53,7 @@ impl Endings {
             }
             Problem::Panic { message, .. } if linux.outside().expects_panic(&message) => self.expected_panics += 1,
             Problem::Panic { message, place } => {
-                let file = place.rsplit_once(':').map_or("", |(file, _)| file);
+                let file = place.rsplit_once(':').map_or_default(|(file, _)| file);
                 let caller =
                     if places::is_own(file.as_ref()) { None } else { linux.own_lines().first().map(stacks::shown) };
                 let caught = Caught::new(message, stacks::portable(&place).to_owned());

@@ -215,7 +215,7 @@ impl Os {
     }
 
     fn alarm_left(&self) -> Duration {
-        self.process().signals.alarm.map_or(Duration::ZERO, |due| due.since(self.outside.now))
+        self.process().signals.alarm.map_or_default(|due| due.since(self.outside.now))
     }
 
     fn set_alarm(&mut self, after: Duration, interval: Duration) {

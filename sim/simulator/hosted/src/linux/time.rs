@@ -148,7 +148,7 @@ impl Os {
     /// The interval of a `timerfd`, and the time until it expires.
     fn timer_setting(&self, handle: Handle) -> Result<libc::itimerspec, Stop> {
         let Object::Timer(timer) = &self.descriptors[handle].object else { return errno(libc::EINVAL) };
-        let left = timer.due.map_or(Duration::ZERO, |due| due.since(self.outside.now));
+        let left = timer.due.map_or_default(|due| due.since(self.outside.now));
         Ok(libc::itimerspec { it_interval: timespec(timer.interval), it_value: timespec(left) })
     }
 

@@ -445,7 +445,7 @@ impl Outside {
             return Ok(());
         }
         let simulated = self.with_machine(|machine| machine.keep_names(path));
-        simulated.unwrap_or_else(|| self.sync_dir(path.rsplit_once('/').map_or("", |(directory, _)| directory)))
+        simulated.unwrap_or_else(|| self.sync_dir(path.rsplit_once('/').map_or_default(|(directory, _)| directory)))
     }
 
     /// Calls the file system that has `path`.

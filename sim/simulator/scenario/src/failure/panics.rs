@@ -177,7 +177,7 @@ fn install() {
 
 fn describe(info: &PanicHookInfo<'_>) -> Unwound {
     let message = info.payload_as_str().unwrap_or("a panic without a message").to_owned();
-    let place = info.location().map_or_else(String::new, place);
+    let place = info.location().map_or_default(place);
     let own = info.location().is_none_or(|at| places::is_own(Path::new(at.file())));
     // A traced rerun meets thousands of panics, and nobody reads them.
     let caught =

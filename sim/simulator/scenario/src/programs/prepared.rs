@@ -56,7 +56,7 @@ impl Cache {
     pub fn entry(&self, key: &Key) -> Entry {
         let mut entries = self.0.lock().unwrap_or_else(PoisonError::into_inner);
         let known = entries.iter().position(|(known, _)| known == key).and_then(|at| entries.remove(at));
-        let entry = known.map(|(_, entry)| entry).unwrap_or_default();
+        let entry = known.map_or_default(|(_, entry)| entry);
         entries.push_front((key.clone(), Arc::clone(&entry)));
         entries.truncate(CACHED_MAX);
         entry

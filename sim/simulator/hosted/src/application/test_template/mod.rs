@@ -158,7 +158,7 @@ impl Scripts {
 
     /// Also goes on from the bookmark of an earlier incarnation.
     fn list_scripts(&mut self, cx: &mut Context<'_>) {
-        let folder = cx.application().test_template.as_ref().map(|it| it.folder.clone()).unwrap_or_default();
+        let folder = cx.application().test_template.as_ref().map_or_default(|it| it.folder.clone());
         let templates = TestTemplate::find(&folder, |path| cx.linux.names_in(path));
         let Some(plan) = Plan::draw(templates, cx.linux.outside().conditions.seed) else {
             let (name, remedy) = (&cx.setup.name, TestTemplate::REMEDY);

@@ -269,7 +269,7 @@ pub fn join(directory: &str, name: &str) -> String {
 }
 
 pub fn parent(path: &str) -> &str {
-    path.rsplit_once('/').map_or("", |(parent, _)| parent)
+    path.rsplit_once('/').map_or_default(|(parent, _)| parent)
 }
 
 /// What follows `directory` in a path that is equal to it or lies below it.

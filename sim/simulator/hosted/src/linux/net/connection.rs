@@ -302,7 +302,7 @@ impl Connection {
             None if self.has_probed_enough(now) => self.abort(libc::ETIMEDOUT, wire),
             None => {
                 // Probes that are overdue, as after a pause, are not sent in a burst.
-                let overdue = self.idle_due().map_or(Duration::ZERO, |due| now.since(due));
+                let overdue = self.idle_due().map_or_default(|due| now.since(due));
                 (self.quiet_since, self.keepalives) = (self.quiet_since + overdue, self.keepalives + 1);
                 self.repeat(wire);
             }

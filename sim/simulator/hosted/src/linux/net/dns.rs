@@ -190,6 +190,7 @@ mod tests {
     use crate::zone::Peer;
     use contract::ProcessId;
     use simple_dns::Question;
+    use std::assert_matches;
 
     fn zone(nodes: u32) -> Zone {
         let peer = |nth| Peer { name: format!("web-{nth}"), role: "web", process: ProcessId(nth) };
@@ -235,7 +236,7 @@ mod tests {
 
     #[test]
     fn a_long_answer_is_whole_only_over_tcp() {
-        assert!(matches!(check(40, "web", TYPE::A, Channel::Udp), (RCODE::NoError, 1..=30, true)));
+        assert_matches!(check(40, "web", TYPE::A, Channel::Udp), (RCODE::NoError, 1..=30, true));
         assert_eq!(check(40, "web", TYPE::A, Channel::Tcp), (RCODE::NoError, 40, false));
     }
 

@@ -46,7 +46,7 @@ impl Os {
         let Kind::Pair(end) = &mut self.net[id].kind else { return Vec::new() };
         let Rights { parcels, read, .. } = &mut end.rights;
         let reached = parcels.front().filter(|parcel| parcel.span.start < *read + count);
-        let handles = reached.map_or_else(Vec::new, |parcel| parcel.handles.clone());
+        let handles = reached.map_or_default(|parcel| parcel.handles.clone());
         if is_peek {
             self.descriptors.retain(&handles);
             return handles;

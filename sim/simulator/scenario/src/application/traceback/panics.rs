@@ -14,7 +14,7 @@ pub struct Panic {
 /// The report that ends with the last of these lines.
 pub fn panic_in(lines: &[String]) -> Option<Panic> {
     let (line, before) = lines.split_last()?;
-    let previous = before.last().map_or("", String::as_str);
+    let previous = before.last().map_or_default(String::as_str);
     let is_rust = |line: &str| line.starts_with("thread '") && line.contains(" panicked at ");
     let (is_assertion, message) = if is_rust(previous) && previous.ends_with(':') {
         (false, format!("{} {line}", previous.split_once(" panicked at ")?.1))

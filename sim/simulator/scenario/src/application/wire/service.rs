@@ -179,7 +179,7 @@ fn record(effects: &mut Effects, request: &Request, ids: &BTreeSet<u64>, number:
 }
 
 fn longest(endpoints: &BTreeMap<String, Vec<u64>>) -> &[u64] {
-    endpoints.values().max_by_key(|numbers| numbers.len()).map_or(&[], Vec::as_slice)
+    endpoints.values().max_by_key(|numbers| numbers.len()).map_or_default(Vec::as_slice)
 }
 
 fn result(number: u64) -> serde_json::Value {

@@ -194,7 +194,7 @@ impl Visit for Fields {
 fn parse(text: String) -> Value {
     let number = |text: &str| Value::parse_integer(text).filter(|number| number.to_string() == text);
     let list = || {
-        let inside = text.strip_prefix('[')?.strip_suffix(']')?;
+        let inside = text.strip_circumfix('[', ']')?;
         inside.split_terminator(", ").map(number).collect::<Option<_>>().map(Value::List)
     };
     number(&text).or_else(list).unwrap_or(Value::Text(text))

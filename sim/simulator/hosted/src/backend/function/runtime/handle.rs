@@ -28,7 +28,7 @@ pub(super) fn zone() -> &'static Zone {
 
 /// The name of this node, such as `server-0`. Empty outside the simulator.
 pub fn node() -> String {
-    CLUSTER.get().map_or_else(String::new, |cluster| cluster.me.clone())
+    CLUSTER.get().map_or_default(|cluster| cluster.me.clone())
 }
 
 /// The names of the nodes of `role`, in order. Each is a host name. Empty outside the simulator.

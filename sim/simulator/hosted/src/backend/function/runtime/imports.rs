@@ -39,7 +39,7 @@ const SHARED: &str = "_Unwind_* __errno_location __ctype_* __stack_chk_fail __li
 pub fn import(name: &str) -> Import {
     let matches = |entry: &str| entry.strip_suffix('*').map_or(entry == name, |prefix| name.starts_with(prefix));
     // On this platform the functions for large files are the ordinary ones.
-    let ordinary = name.strip_suffix("64").unwrap_or(name);
+    let ordinary = name.trim_suffix("64");
     match [system_call, function, utility, stdio, signals::function].iter().find_map(|table| table(ordinary)) {
         Some(address) => Import::Replaced(address),
         None if SHARED.split_ascii_whitespace().any(matches) => Import::Shared,
@@ -86,7 +86,7 @@ fn system_call(name: &str) -> Option<usize> {
         SYS_utimensat SYS_inotify_init SYS_inotify_init1 SYS_inotify_add_watch SYS_inotify_rm_watch SYS_tee SYS_mknod
         SYS_mknodat SYS_timerfd_gettime SYS_setpgid SYS_setreuid SYS_setregid SYS_setresuid SYS_setresgid
     };
-    let found = all.iter().find(|(call, _)| &call.strip_suffix("64").unwrap_or(call)["SYS_".len()..] == name);
+    let found = all.iter().find(|(call, _)| &call.trim_suffix("64")["SYS_".len()..] == name);
     found.map(|(_, address)| *address).or(table! { name;
         "_exit" | "exit" => plain::<{ libc::SYS_exit_group }>,
         "clock_nanosleep" => numbered::<{ libc::SYS_clock_nanosleep }>,
@@ -215,7 +215,7 @@ fn utility(name: &str) -> Option<usize> {
 }
 
 fn stdio(name: &str) -> Option<usize> {
-    let name = name.strip_suffix("_unlocked").unwrap_or(name);
+    let name = name.trim_suffix("_unlocked");
     table! { name;
         "__asprintf_chk" => format::asprintf_chk,
         "__fprintf_chk" => format::fprintf_chk,

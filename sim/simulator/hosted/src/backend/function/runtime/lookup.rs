@@ -33,7 +33,7 @@ fn resolve(name: Option<&str>, flags: i32) -> Vec<IpAddr> {
 
 /// Takes the time of a query, and returns whether it was answered. A node knows its own names without one.
 fn query(name: &str) -> bool {
-    let name = name.strip_suffix('.').unwrap_or(name);
+    let name = name.trim_suffix('.');
     if name.parse::<IpAddr>().is_ok()
         || name.eq_ignore_ascii_case(LOCALHOST)
         || name.eq_ignore_ascii_case(&handle::node())

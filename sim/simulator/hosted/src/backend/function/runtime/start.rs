@@ -56,7 +56,7 @@ pub unsafe extern "C" fn main(launch: &Launch) -> ! {
 /// A runtime would catch the panic of a task, and the run would pass.
 fn on_panic(info: &std::panic::PanicHookInfo<'_>) {
     let message = text(info.payload_as_str().unwrap_or("a panic without a message"));
-    let place = text(&info.location().map_or_else(String::new, |at| format!("{}:{}", at.file(), at.line())));
+    let place = text(&info.location().map_or_default(|at| format!("{}:{}", at.file(), at.line())));
     // SAFETY: the hook is installed only in a copy, and both texts end with a zero byte.
     unsafe { call(private::PANIC, [message.as_ptr() as usize, place.as_ptr() as usize]) };
 }
