@@ -15,7 +15,7 @@ pub struct Stamp(pub(crate) u32);
 
 impl Stamp {
     /// Raise this when a change of the simulator changes runs. If the change is a new default, migrate it below.
-    pub const CURRENT: Stamp = Stamp(12);
+    pub const CURRENT: Stamp = Stamp(13);
     /// Stands for every version that stored runs without a stamp.
     pub const UNSTATED: Stamp = Stamp(3);
     /// From here on, `disk.profile` is `ext4` by default if a server is an executable.
@@ -205,10 +205,10 @@ mod tests {
         for (keys, stamp, profile, next) in [
             ("", 3, "posix-min", 3),
             ("", 4, "ext4", 4),
-            ("", 8, "ext4", 12),
-            (SHRUNK, 3, "posix-min", 12),
-            (SHRUNK, 9, "posix-min", 12),
-            ("behaviour = 7", 3, "ext4", 12),
+            ("", 8, "ext4", 13),
+            (SHRUNK, 3, "posix-min", 13),
+            (SHRUNK, 9, "posix-min", 13),
+            ("behaviour = 7", 3, "ext4", 13),
         ] {
             let mut scenario = with(keys);
             scenario.migrate_from(Stamp(stamp));

@@ -163,7 +163,7 @@ fn a_run_exits_6_if_all_of_its_faults_miss_or_a_scripted_one() {
     let one_misses = with(fault).replace("chance = 0.1", "chance = 0.000001");
     run(&one_misses, Exit::Passed);
     run(&format!("seed = 0\n{one_misses}"), Exit::Passed);
-    let saved = format!("seed = 0\nbehaviour = 12\n{one_misses}reached = ['fixture.kept']\n");
+    let saved = format!("seed = 0\nbehaviour = 13\n{one_misses}reached = ['fixture.kept']\n");
     for text in [one_misses.replace("200ms..2s", "10h"), saved] {
         assert!(run(&text, Exit::Vacuous).contains("fault loss was requested"));
     }

@@ -34,14 +34,14 @@ fn no_run_depends_on_its_stamp() {
     let text = format!("{PASSING}[[fault]]\nkind = 'process_crash'\nat = '0s'\n");
     for seed in ["0", "1", "2", "3"] {
         let current = object(&["run", &folder.write("a.toml", &text), "--seed", seed]);
-        for stamp in 1..=12 {
+        for stamp in 1..=13 {
             let run =
                 object(&["run", &folder.write("a.toml", &format!("behaviour = {stamp}\n{text}")), "--seed", seed]);
             assert_eq!(run["fingerprint"], current["fingerprint"], "seed {seed}, behaviour {stamp}");
-            assert!(token_of(&run).ends_with(":behaviour=12"), "{run}");
+            assert!(token_of(&run).ends_with(":behaviour=13"), "{run}");
         }
     }
-    let later = command(&registry(), &["run", &folder.write("a.toml", &format!("behaviour = 13\n{text}"))]);
+    let later = command(&registry(), &["run", &folder.write("a.toml", &format!("behaviour = 14\n{text}"))]);
     assert!(later.exit == Exit::Usage && later.err.contains("upgrade Stormproof"), "{}", later.err);
 }
 
@@ -61,19 +61,19 @@ fn a_file_that_ends_differently_names_the_correction_unless_this_simulator_store
     ] {
         // Without a signature, a user has written the file.
         let unstated = expect.starts_with("signature").then_some(3);
-        for (key, then) in [("", unstated), ("behaviour = 8", Some(8)), ("behaviour = 12", None)] {
+        for (key, then) in [("", unstated), ("behaviour = 8", Some(8)), ("behaviour = 13", None)] {
             let head = format!("seed = {seed}\nseeds = '{seed}..{}'\n{key}", seed + 1);
             let file = folder.write("a.toml", &format!("{head}\n{text}{expect}"));
             let expected = difference
                 .zip(then)
-                .map(|(how, then)| format!("(behaviour {then} then, 12 now), which may be why {how}"));
+                .map(|(how, then)| format!("(behaviour {then} then, 13 now), which may be why {how}"));
             let sweep = format!("stormproof sweep {file} --seeds {seed}..{}\n", seed + 100);
             for name in ["run", "replay", "sweep"] {
                 let printed = command(&registry(), &[name, &file]);
                 let context = format!("{name}, {key}, {expect}\n{}{}", printed.out, printed.err);
                 assert_eq!(notice(&printed), expected.as_deref(), "{context}");
                 assert_eq!(printed.out.contains(&sweep), expected.is_some(), "{context}");
-                assert_eq!(printed.out.contains("state `behaviour = 12` in the file"), expected.is_some(), "{context}");
+                assert_eq!(printed.out.contains("state `behaviour = 13` in the file"), expected.is_some(), "{context}");
             }
             assert_eq!(command(&registry(), &["run", &file, "--json"]).err.contains(CORRECTED), expected.is_some());
             assert_eq!(notice(&command(&registry(), &["run", &file, "--seed", "1000"])), None);
@@ -85,10 +85,10 @@ fn a_file_that_ends_differently_names_the_correction_unless_this_simulator_store
 fn a_token_of_any_version_replays_and_names_the_correction_if_its_run_differs() {
     let folder = Folder::new("corrected-token");
     let run = failure(&folder.write("a.toml", &planted("T01", "")));
-    let fields = token_of(&run).strip_prefix("SP3:").unwrap().strip_suffix(":behaviour=12").unwrap();
+    let fields = token_of(&run).strip_prefix("SP3:").unwrap().strip_suffix(":behaviour=13").unwrap();
     let other = fields.replace(run["fingerprint"].as_str().unwrap(), "0000000000000001");
     for (prefix, end, then) in
-        [("SP1", "", 3), ("SP2", ":files=", 3), ("SP3", ":behaviour=7", 7), ("SP3", ":behaviour=12", 12)]
+        [("SP1", "", 3), ("SP2", ":files=", 3), ("SP3", ":behaviour=7", 7), ("SP3", ":behaviour=13", 13)]
     {
         let token = format!("{prefix}:{fields}{end}");
         assert_eq!(object(&["replay", &token])["replay"], run["replay"]);
@@ -98,9 +98,9 @@ fn a_token_of_any_version_replays_and_names_the_correction_if_its_run_differs() 
         let explained = command(&registry(), &["explain", &token, "--out", &page]).out;
         assert!(explained.contains(token_of(&run)), "{explained}");
         let changed = command(&registry(), &["replay", &format!("{prefix}:{other}{end}")]);
-        let expected = format!("(behaviour {then} then, 12 now), which may be why its events differ");
-        assert_eq!(notice(&changed), (then < 12).then_some(&*expected));
-        assert_eq!(changed.out.contains("the code or the scenario has changed"), then == 12, "{}", changed.out);
+        let expected = format!("(behaviour {then} then, 13 now), which may be why its events differ");
+        assert_eq!(notice(&changed), (then < 13).then_some(&*expected));
+        assert_eq!(changed.out.contains("the code or the scenario has changed"), then == 13, "{}", changed.out);
     }
 }
 
@@ -112,13 +112,13 @@ fn a_recording_has_the_stamp_of_the_simulator_that_made_it() {
     let seed = failure(&file)["seed"].to_string();
     command(&registry(), &["run", &file, "--seed", &seed, "--record", &path]);
     let made = Recording::decode(&std::fs::read(&path).unwrap()).unwrap();
-    for (text, then) in [(made.text.clone(), 12), (format!("behaviour = 7\n{source}"), 7), (source, 3)] {
+    for (text, then) in [(made.text.clone(), 13), (format!("behaviour = 7\n{source}"), 7), (source, 3)] {
         for fingerprint in [made.fingerprint, 1] {
             let recording = Recording { text: text.clone(), fingerprint, ..made.clone() };
             std::fs::write(&path, recording.encode().unwrap()).unwrap();
             let printed = command(&registry(), &["replay", &path]);
-            let expected = format!("(behaviour {then} then, 12 now), which may be why its events differ");
-            assert_eq!(notice(&printed), (then < 12 && fingerprint == 1).then_some(&*expected));
+            let expected = format!("(behaviour {then} then, 13 now), which may be why its events differ");
+            assert_eq!(notice(&printed), (then < 13 && fingerprint == 1).then_some(&*expected));
             assert_eq!((printed.exit, &*printed.err), (Exit::Violated, ""));
         }
     }
