@@ -32,8 +32,8 @@ fn forbidden_imports(files: &[TextFile]) -> Vec<String> {
 fn forbidden_words(file: &str) -> Vec<&'static str> {
     let verdicts = "Blame Caught ErrorExit Interruption Monitor NodeLog Verdict application finally jobs";
     match file.split_once('/') {
-        // These files step through single instructions, or through a range of ports.
-        Some(("linux", "busy_wait.rs" | "preemption.rs" | "net/localhost.rs")) => verdicts.split(' ').collect(),
+        // These files step through single instructions.
+        Some(("linux", "busy_wait.rs" | "preemption.rs")) => verdicts.split(' ').collect(),
         Some(("linux", _)) => verdicts.split(' ').chain(["Step", "Steps", "step", "steps"]).collect(),
         // It must go through `Control`.
         Some(("application", _)) => vec!["Os"],
@@ -47,6 +47,7 @@ fn misplaced_words(files: &[TextFile]) -> Vec<String> {
         let Some(inside) = file.path.strip_prefix("sim/simulator/hosted/src/") else { continue };
         let (source, forbidden) = (Source::read(&file.text), forbidden_words(inside));
         for (nth, line) in source.code.iter().enumerate().filter(|(nth, _)| !source.test[*nth]) {
+            let line = line.replace(".step_by(", "");
             let found = line.split(|it: char| !it.is_alphanumeric()).find(|word| forbidden.contains(word));
             complaints.extend(found.map(|word| format!("{}:{}: {word}", file.path, nth + 1)));
         }

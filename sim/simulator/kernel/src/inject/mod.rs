@@ -7,6 +7,7 @@
 //! Stored tokens depend on the order of the random draws, so some values are drawn even where they are not used.
 
 mod aim;
+mod causes;
 mod crash;
 pub mod disk;
 mod network;
