@@ -7,6 +7,8 @@ use contract::{Observed, Value};
 
 /// A number with this many digits is taken for an id, and stays out of a signature.
 const ID_DIGITS: usize = 3;
+/// A violation quotes this much of each text. The facts keep all of it, because only whole secrets can be masked.
+const TEXT_CHARS: usize = 1_000;
 
 component::facts! {
     /// Each fact may also have the texts `place` and `details`, and `shape` if its signature is not its message.
@@ -33,8 +35,9 @@ impl Oracle for Assertions {
 
     fn see(&mut self, fact: Assertion, seen: &Observed) -> Result<(), Violation> {
         let Assertion::Always { message, condition: false } = fact else { return Ok(()) };
-        let place = seen.mark.text("place").map_or_default(|place| format!(" at {place}"));
-        let details = seen.mark.text("details").map_or_default(|details| format!(": {details}"));
+        let message = format!("{message:.TEXT_CHARS$}");
+        let place = seen.mark.text("place").map_or_default(|place| format!(" at {place:.TEXT_CHARS$}"));
+        let details = seen.mark.text("details").map_or_default(|details| format!(": {details:.TEXT_CHARS$}"));
         let facts = format!("the assertion {message:?} of {} is false{place}{details}", name_of(seen.process));
         let violation = Self::broken("ALWAYS", &without_ids(seen.mark.text("shape").unwrap_or(&message)), facts);
         Err(violation.about("id", Value::from_iter(ids_in(&message).chain(ids_in(&details)))))

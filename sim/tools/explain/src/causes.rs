@@ -66,7 +66,7 @@ pub fn slice(run: &Run) -> Slice {
     let evidence = evidence(run);
     let mut near = vec![Near::Outside; run.events.len()];
     let harm = harm(run, &because, evidence.iter().copied().max().unwrap_or_default());
-    let mut ends: Vec<usize> = evidence.iter().copied().chain(first_said(run, &evidence)).collect();
+    let mut ends: Vec<usize> = evidence.iter().copied().chain(first_stated(run, &evidence)).collect();
     let chains = ancestors(&direct_causes(run, &because), &ends);
     raise(&mut near, Near::Direct, chains.into_iter().filter(|event| !run.events[*event].is_idle));
     raise(&mut near, Near::Direct, firsts(run, &harm));
@@ -146,11 +146,10 @@ fn evidence(run: &Run) -> Vec<usize> {
 
 /// Where the facts of the evidence were first stated. A process that states them later learned them from there, such as
 /// a replica that commits an entry.
-fn first_said(run: &Run, evidence: &[usize]) -> Vec<usize> {
+fn first_stated(run: &Run, evidence: &[usize]) -> Vec<usize> {
     let facts = |event: &usize| {
         run.events[*event].effects.iter().filter_map(|effect| match &effect.deed {
-            // The text of a fact without fields is only its kind.
-            Deed::Fact { kind, text } if text != kind && !effect.taken_back => Some(&**text),
+            Deed::Fact { fields, text, .. } if !fields.is_empty() && !effect.taken_back => Some(&**text),
             _ => None,
         })
     };

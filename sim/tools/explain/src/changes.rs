@@ -8,7 +8,7 @@ use scenario::units::counted;
 use std::collections::{BTreeMap, BTreeSet};
 
 /// Maximum number of changes reported for one event.
-const TOLD_MAX: usize = 12;
+const SHOWN_MAX: usize = 12;
 /// If there are more, how many are kept of a collection's entries, so that a large map does not hide the other fields.
 const SIBLINGS_MAX: usize = 3;
 /// Characters kept of a reported value.
@@ -28,7 +28,7 @@ pub(crate) fn by_path(before: &str, after: &str) -> BTreeMap<String, String> {
     let old = values(before);
     let new = values(after);
     let paths: BTreeSet<&String> = old.keys().chain(new.keys()).collect();
-    let mut told = BTreeMap::new();
+    let mut lines = BTreeMap::new();
     let mut last: Option<&String> = None;
     for path in paths {
         let inside =
@@ -40,9 +40,9 @@ pub(crate) fn by_path(before: &str, after: &str) -> BTreeMap<String, String> {
         }
         last = Some(path);
         let side = |value: Option<&String>| value.map_or("nothing".to_owned(), |value| shortened(value, VALUE_MAX));
-        told.insert(path.clone(), format!("{path}: {} -> {}", side(was), side(is)));
+        lines.insert(path.clone(), format!("{path}: {} -> {}", side(was), side(is)));
     }
-    told
+    lines
 }
 
 /// As many differences as a report shows, and the number of the others.
@@ -53,13 +53,13 @@ pub(crate) fn abridged(mut changes: BTreeMap<String, String>) -> Vec<String> {
         let collection = path.trim_end_matches(|c: char| c.is_ascii_digit() || c == ']');
         let count = siblings.entry(collection.to_owned()).or_insert(0);
         *count += 1;
-        all <= TOLD_MAX || *count <= SIBLINGS_MAX
+        all <= SHOWN_MAX || *count <= SIBLINGS_MAX
     });
-    let mut told: Vec<String> = changes.into_values().take(TOLD_MAX).collect();
-    if told.len() < all {
-        told.push(format!("and {} more", all - told.len()));
+    let mut lines: Vec<String> = changes.into_values().take(SHOWN_MAX).collect();
+    if lines.len() < all {
+        lines.push(format!("and {} more", all - lines.len()));
     }
-    told
+    lines
 }
 
 /// The values of a state by path.
@@ -135,17 +135,17 @@ mod tests {
         Busy(Pass),
     }
 
-    fn told(before: &Member, after: &Member) -> Vec<String> {
+    fn changes(before: &Member, after: &Member) -> Vec<String> {
         between(&format!("{before:#?}"), &format!("{after:#?}"))
     }
 
     #[test]
-    fn values_are_told_by_their_paths_and_whole_parts_once() {
+    fn values_are_named_by_their_paths_and_whole_parts_once() {
         let pass = Pass { number: 7, name: "a: b" };
         let before =
             Member { commit: 5, peers: vec![1, 2], leader: None, pass: Some(pass.clone()), state: State::Idle };
         let mut after = before.clone();
-        assert!(told(&before, &after).is_empty());
+        assert!(changes(&before, &after).is_empty());
         after.commit = 6;
         after.leader = Some(4);
         after.pass = None;
@@ -158,10 +158,10 @@ mod tests {
             "peers: 2 items -> 3 items",
             "state: Idle -> Busy(Pass)",
         ];
-        assert_eq!(told(&before, &after), expected);
+        assert_eq!(changes(&before, &after), expected);
         let mut later = after.clone();
         later.state = State::Busy(Pass { number: 8, name: "" });
-        assert_eq!(told(&after, &later), ["state.name: \"a: b\" -> \"\"", "state.number: 7 -> 8"]);
+        assert_eq!(changes(&after, &later), ["state.name: \"a: b\" -> \"\"", "state.number: 7 -> 8"]);
     }
 
     #[test]

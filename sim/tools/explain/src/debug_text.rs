@@ -5,7 +5,6 @@
 use crate::model::Run;
 use contract::Time;
 use contract::report::TAG;
-use scenario::legible;
 
 /// Values that are nested deeper count as plain text.
 pub(crate) const DEPTH_MAX: usize = 24;
@@ -130,9 +129,9 @@ pub fn entry(item: &str) -> Option<(&str, &str)> {
     colon.map(|at| (&item[..at], &item[at + 2..]))
 }
 
-/// Shows processes by name, times in seconds and digests in short. It rewrites only the values that have a [`TAG`].
+/// Hides secrets, and shows processes by name and times in seconds. It rewrites only the values that have a [`TAG`].
 pub(crate) fn readable(text: &str, run: &Run) -> String {
-    legible::short(&unwrapped(text, run, DEPTH_MAX).replace(TAG, ""))
+    unwrapped(&run.mask.applied_to(text.to_owned()), run, DEPTH_MAX).replace(TAG, "")
 }
 
 fn unwrapped(text: &str, run: &Run, depth: usize) -> String {

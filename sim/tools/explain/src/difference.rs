@@ -16,14 +16,54 @@ pub struct Difference {
     pub here: Option<usize>,
     /// The other run's event; `None` if there is none left.
     pub there: Option<usize>,
-    /// What differs, for example `time` or `disk call`.
-    pub part: &'static str,
+    /// What differs.
+    pub part: Part,
     /// The failing run's side, in words.
     pub here_says: String,
     /// The other run's side, in words.
     pub there_says: String,
     /// Whether the runs diverged before this, in something that explains nothing.
     pub later: bool,
+}
+
+/// What differs between two runs.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Part {
+    /// Another event comes next.
+    NextEvent,
+    /// The event comes at another time.
+    Time,
+    /// It has another content.
+    Content,
+    /// Only one of the events has a cause.
+    Cause,
+    /// One run is over.
+    End,
+    /// The handlers make different disk calls.
+    DiskCall,
+    /// They send different messages.
+    Message,
+    /// They state different facts.
+    Fact,
+    /// They differ in something else.
+    Effects,
+}
+
+impl Part {
+    /// What a report calls it.
+    pub fn name(self) -> &'static str {
+        match self {
+            Part::NextEvent => "next event",
+            Part::Time => "time",
+            Part::Content => "content",
+            Part::Cause => "cause",
+            Part::End => "end",
+            Part::DiskCall => "disk call",
+            Part::Message => "message sent",
+            Part::Fact => "fact stated",
+            Part::Effects => "what the handler did",
+        }
+    }
 }
 
 impl Difference {
@@ -34,25 +74,25 @@ impl Difference {
 }
 
 /// The difference that explains most: the first one, unless it is only in a timer or in how long something took.
-pub fn telling(here: &Run, there: &Run, slice: &Slice) -> Option<Difference> {
+pub fn most_relevant(here: &Run, there: &Run, slice: &Slice) -> Option<Difference> {
     let first = first(here, there)?;
     let is_timer = |run: &Run, event: Option<usize>| event.is_none_or(|event| run.events[event].what == What::Timer);
     let of_timers = is_timer(here, first.here) && is_timer(there, first.there);
-    if first.part != "time" && !(of_timers && matches!(first.part, "next event" | "content" | "cause")) {
+    if first.part != Part::Time && !(of_timers && matches!(first.part, Part::NextEvent | Part::Content | Part::Cause)) {
         return Some(first);
     }
-    let pairs = (0..here.processes.len()).filter_map(|process| part_of_process(here, there, process, slice));
+    let pairs = (0..here.processes.len()).filter_map(|process| first_in_process(here, there, process, slice));
     let most = pairs.min_by_key(|(weight, (one, _))| (std::cmp::Reverse(*weight), *one));
     let Some((_, (one, two))) = most else { return Some(first) };
     let same = two.filter(|two| same_kind(here, one, there, *two));
     let differs = same.and_then(|two| differ_in_deeds(here, one, there, two));
     let there_says = two.map_or("nothing more".to_owned(), |two| event_words(there, two));
-    let (part, here_says, there_says) = differs.unwrap_or(("next event", event_words(here, one), there_says));
+    let (part, here_says, there_says) = differs.unwrap_or((Part::NextEvent, event_words(here, one), there_says));
     Some(Difference { at: here.events[one].at, here: Some(one), there: two, part, here_says, there_says, later: true })
 }
 
 /// The first event of a process that goes differently in the other run, ignoring time, and how much that explains.
-fn part_of_process(here: &Run, there: &Run, process: usize, slice: &Slice) -> Option<(u32, (usize, Option<usize>))> {
+fn first_in_process(here: &Run, there: &Run, process: usize, slice: &Slice) -> Option<(u32, (usize, Option<usize>))> {
     let of = |run: &Run| -> Vec<usize> {
         let wanted =
             |event: &usize| run.events[*event].process == Some(process) && run.events[*event].what != What::Timer;
@@ -61,10 +101,10 @@ fn part_of_process(here: &Run, there: &Run, process: usize, slice: &Slice) -> Op
     let ours = of(here);
     let theirs = of(there);
     let mut pairs = ours.into_iter().enumerate().map(|(place, one)| (one, theirs.get(place).copied()));
-    let parted = |one: usize, two: Option<usize>| {
+    let differs = |one: usize, two: Option<usize>| {
         two.is_none_or(|two| !same_kind(here, one, there, two) || differ_in_deeds(here, one, there, two).is_some())
     };
-    let (one, two) = pairs.find(|(one, two)| parted(*one, *two))?;
+    let (one, two) = pairs.find(|(one, two)| differs(*one, *two))?;
     if slice.near[one] < Near::Direct {
         return None;
     }
@@ -85,7 +125,7 @@ fn same_kind(here: &Run, one: usize, there: &Run, two: usize) -> bool {
 }
 
 /// The first effect in which two handlers differ, ignoring time, with both sides in words.
-fn differ_in_deeds(here: &Run, one: usize, there: &Run, two: usize) -> Option<(&'static str, String, String)> {
+fn differ_in_deeds(here: &Run, one: usize, there: &Run, two: usize) -> Option<(Part, String, String)> {
     let words = |run: &Run, event: usize| -> Vec<String> {
         run.events[event].effects.iter().map(|effect| effect.words(run)).collect()
     };
@@ -114,8 +154,8 @@ pub fn first(here: &Run, there: &Run) -> Option<Difference> {
         let two = theirs.get(place).copied();
         let found = match (one, two) {
             (Some(one), Some(two)) => differ(here, one, there, two),
-            (Some(one), None) => Some(("end", event_words(here, one), "it is over".to_owned())),
-            (None, Some(two)) => Some(("end", "it is over".to_owned(), event_words(there, two))),
+            (Some(one), None) => Some((Part::End, event_words(here, one), "it is over".to_owned())),
+            (None, Some(two)) => Some((Part::End, "it is over".to_owned(), event_words(there, two))),
             (None, None) => None,
         };
         if let Some((part, here_says, there_says)) = found {
@@ -128,15 +168,15 @@ pub fn first(here: &Run, there: &Run) -> Option<Difference> {
 }
 
 /// The first part in which two events differ, with both sides in words.
-fn differ(here: &Run, one: usize, there: &Run, two: usize) -> Option<(&'static str, String, String)> {
+fn differ(here: &Run, one: usize, there: &Run, two: usize) -> Option<(Part, String, String)> {
     let a = &here.events[one];
     let b = &there.events[two];
     let sender = |event: &Event| event.message.as_ref().and_then(|message| message.from);
     let parts = [
-        ("next event", a.what != b.what || a.process != b.process || sender(a) != sender(b)),
-        ("time", a.at != b.at),
-        ("content", a.digest != b.digest && a.what != What::Drop),
-        ("cause", a.cause.is_some() != b.cause.is_some()),
+        (Part::NextEvent, a.what != b.what || a.process != b.process || sender(a) != sender(b)),
+        (Part::Time, a.at != b.at),
+        (Part::Content, a.digest != b.digest && a.what != What::Drop),
+        (Part::Cause, a.cause.is_some() != b.cause.is_some()),
     ];
     if let Some((part, _)) = parts.into_iter().find(|(_, differs)| *differs) {
         return Some((part, event_words(here, one), event_words(there, two)));
@@ -167,7 +207,7 @@ pub fn deed<'r>(here: &'r Run, there: &Run, found: &Difference) -> Option<&'r Ef
     let two = found.there?;
     let event = &here.events[one];
     let others = &there.events[two].effects;
-    if matches!(found.part, "next event" | "time" | "content" | "cause") {
+    if matches!(found.part, Part::NextEvent | Part::Time | Part::Content | Part::Cause) {
         let sends = |effect: &&Effect| matches!(effect.deed, Deed::Send { fate, .. } if fate == Some(one));
         return here.events[event.cause?].effects.iter().find(sends);
     }
@@ -188,12 +228,12 @@ fn same_effect(one: &Effect, two: &Effect) -> bool {
     same_deed && one.at == two.at && one.taken_back == two.taken_back
 }
 
-fn part_of(effect: Option<&Effect>) -> &'static str {
+fn part_of(effect: Option<&Effect>) -> Part {
     match effect.map(|effect| &effect.deed) {
-        Some(Deed::Disk(_)) => "disk call",
-        Some(Deed::Send { .. }) => "message sent",
-        Some(Deed::Fact { .. }) => "fact stated",
-        None => "what the handler did",
+        Some(Deed::Disk(_)) => Part::DiskCall,
+        Some(Deed::Send { .. }) => Part::Message,
+        Some(Deed::Fact { .. }) => Part::Fact,
+        None => Part::Effects,
     }
 }
 

@@ -74,7 +74,7 @@ fn action_details(run: &Run, index: usize) -> String {
     const CHANGES: [&str; 3] = ["operator.reconfigured", "operator.disk_filled", "operator.volume_swapped"];
     let mut details = Vec::new();
     for effect in run.events.iter().filter(|event| event.window == Some(index)).flat_map(|event| &event.effects) {
-        if let Deed::Fact { kind, text } = &effect.deed
+        if let Deed::Fact { kind, text, .. } = &effect.deed
             && CHANGES.contains(&kind.as_str())
         {
             details.push(format!("; {text}"));

@@ -2,12 +2,14 @@
 //!
 //! Events, processes, nodes, kinds and windows refer to each other by their index in the lists of [`Run`].
 
-use contract::Protocol;
+use crate::changes::shortened;
+use contract::fact::Name;
 use contract::plan::{Plan, ProcessPlan};
 use contract::timer::Alarm;
+use contract::{Protocol, Value};
 use kernel::{DiskCall, Family, FaultKind, FaultSpec, FaultVariant, What};
 use scenario::file::procedure::Procedure;
-use scenario::{Exit, Verdict};
+use scenario::{Exit, Mask, Verdict};
 use serde::Serialize;
 
 /// Characters kept of the text of a message or fact.
@@ -41,6 +43,8 @@ pub struct Run {
     pub left_out: u64,
     /// The children of all processes at the end, and what their supervisors decided.
     pub tree: Vec<oracles::OutlineLine>,
+    /// Hides the scenario's secrets. Apply it before a text is cut or escaped, because it finds only whole ones.
+    pub mask: Mask,
 }
 
 /// A process.
@@ -206,7 +210,9 @@ pub enum Deed {
     Fact {
         /// The fact's kind.
         kind: String,
-        /// The fact as text, with its fields.
+        /// Its fields.
+        fields: Vec<(Name, Value)>,
+        /// The fact as reports quote it.
         text: String,
     },
 }
@@ -255,6 +261,11 @@ impl Window {
 }
 
 impl Run {
+    /// A user's text without secrets, cut after this many characters.
+    pub(crate) fn quote(&self, text: impl Into<String>, chars_max: usize) -> String {
+        shortened(&self.mask.applied_to(text.into()), chars_max)
+    }
+
     /// The index of the event with this number.
     pub fn index(&self, number: u64) -> Option<usize> {
         index(&self.events, number)
@@ -344,10 +355,25 @@ impl Deed {
     pub(crate) fn words(&self, run: &Run) -> String {
         match self {
             Deed::Send { to, kind, .. } => format!("send {} to {}", run.kinds[*kind], run.process_name(*to)),
-            Deed::Disk(call) => call.to_string(),
+            Deed::Disk(call) => run.mask.applied_to(call.to_string()),
             Deed::Fact { text, .. } => text.clone(),
         }
     }
+}
+
+/// The numbers and texts in a fact's value.
+pub(crate) fn leaves(value: &Value) -> Vec<String> {
+    match value {
+        Value::Flag(_) => Vec::new(),
+        Value::Negative(_) | Value::Number(_) => vec![value.to_string()],
+        Value::Text(text) => Vec::from_iter((!text.is_empty()).then(|| text.clone())),
+        Value::List(values) => values.iter().flat_map(leaves).collect(),
+    }
+}
+
+/// The numbers and texts in all fields of a fact.
+pub(crate) fn field_values(fields: &[(Name, Value)]) -> impl Iterator<Item = String> {
+    fields.iter().flat_map(|(_, value)| leaves(value))
 }
 
 /// Whether a process is a hosted program. Only those take packets.

@@ -1,6 +1,5 @@
 //! Pairs the invocations of a run's history with their completions.
 
-use crate::changes::shortened;
 use crate::model::{Completion, Deed, Operation, Run, TEXT_MAX};
 use contract::history::{COMPLETE, INVOKE};
 use contract::report::ProcessEvent;
@@ -25,13 +24,13 @@ pub(crate) fn of(run: &Run, world: &World) -> Vec<Operation> {
             if fact.kind == INVOKE {
                 open.insert(id.clone(), operations.len());
                 let call = || format!("{} {}", fact.text("action").unwrap_or_default(), field(fact, "input"));
-                let text = shortened(step.take().unwrap_or_else(call).trim_end(), TEXT_MAX);
+                let text = run.quote(step.take().unwrap_or_else(call).trim_end(), TEXT_MAX);
                 operations.push(Operation { event, at: at.0, text, completion: None });
             } else if fact.kind == COMPLETE
                 && let Some(invoked) = open.remove(id)
             {
                 let outcome = fact.text("outcome").unwrap_or_default().to_owned();
-                let output = shortened(&field(fact, "output"), TEXT_MAX);
+                let output = run.quote(field(fact, "output"), TEXT_MAX);
                 operations[invoked].completion = Some(Completion { event, at: at.0, outcome, output });
             }
         }

@@ -47,7 +47,7 @@ pub fn html_with_story(report: &Report, story: &Story) -> String {
 }
 
 fn render(report: &Report, mut data: Value) -> String {
-    report.mask.apply_in(&mut data);
+    report.failing.mask.apply_in(&mut data);
     let title = format!("{} (seed {})", report.title, report.failing.verdict.seed);
     let values = [
         ("{{title}}", output::escape_html(&title)),
@@ -149,7 +149,7 @@ fn site(it: &Site) -> Value {
 
 fn difference(it: &Difference) -> Value {
     json!({
-        "at": it.at, "here": it.here, "there": it.there, "part": it.part, "which": it.which(),
+        "at": it.at, "here": it.here, "there": it.there, "part": it.part.name(), "which": it.which(),
         "here_says": it.here_says, "there_says": it.there_says,
     })
 }

@@ -4,12 +4,12 @@ use crate::course::{Course, narrating};
 use crate::model::{
     Deed, Effect, Event, Message, Process, Run, TEXT_MAX, WAKE_UP, Window, WindowKind, index, is_hosted,
 };
-use crate::{changes, idle, operations, touched};
+use crate::{idle, operations, touched};
 use contract::plan::{Plan, ProcessPlan, RoleKind};
 use contract::timer::Alarm;
 use contract::{NodeId, Time};
 use kernel::{FaultSpec, Happening, Note, What, World};
-use scenario::{Drawn, Registry, Scenario, legible};
+use scenario::{Drawn, Mask, Registry, Scenario};
 use std::collections::{BTreeMap, BTreeSet};
 
 /// Runs `drawn` with notes.
@@ -38,11 +38,11 @@ pub(crate) fn along(course: &Course, scenario: &Scenario, registry: &Registry, d
     let world = engine.world();
     let plan = world.plan();
     let end = world.happenings().find(|it| it.event == last && last < world.events()).map_or(world.now(), |it| it.at);
-    let mut taken = Taken { run: empty(verdict, plan, healed, end), kinds: BTreeMap::new() };
+    let mut builder = Builder { run: empty(verdict, plan, healed, end, scenario.mask()), kinds: BTreeMap::new() };
     for happening in world.happenings().take_while(|it| it.event <= last) {
-        taken.event(&happening);
+        builder.event(&happening);
     }
-    let mut run = taken.run;
+    let mut run = builder.run;
     for event in run.events.iter_mut().filter(|event| event.what == What::Timer && is_hosted(plan, event)) {
         if event.tag != Alarm::NOTICE {
             event.tag = WAKE_UP;
@@ -51,15 +51,15 @@ pub(crate) fn along(course: &Course, scenario: &Scenario, registry: &Registry, d
     run.tree = outline.lines(plan, None);
     run.left_out = run.events.first().map_or(0, |first| first.number - 1);
     windows(&mut run, drawn, world, &engine.core());
-    taken_back(&mut run);
-    fates(&mut run);
+    undo_effects(&mut run);
+    link_messages(&mut run);
     touched::tie(&mut run, world, &touched::touches(engine, drawn));
     idle::mark(&mut run, world);
     run.operations = operations::of(&run, world);
     run
 }
 
-fn empty(verdict: scenario::Verdict, plan: &Plan, healed: Option<u64>, end: Time) -> Run {
+fn empty(verdict: scenario::Verdict, plan: &Plan, healed: Option<u64>, end: Time, mask: Mask) -> Run {
     let process = |it: &ProcessPlan| {
         let node = it.node.0 as usize;
         Process { name: it.name.clone(), node, client: plan.nodes[node].kind == RoleKind::Workload }
@@ -76,16 +76,17 @@ fn empty(verdict: scenario::Verdict, plan: &Plan, healed: Option<u64>, end: Time
         end: end.0,
         left_out: 0,
         tree: Vec::new(),
+        mask,
     }
 }
 
 /// A model being built from a world.
-struct Taken {
+struct Builder {
     run: Run,
     kinds: BTreeMap<&'static str, usize>,
 }
 
-impl Taken {
+impl Builder {
     fn kind(&mut self, protocol: &'static str) -> usize {
         let kinds = &mut self.run.kinds;
         *self.kinds.entry(protocol).or_insert_with(|| {
@@ -126,7 +127,7 @@ impl Taken {
                 let from = happening.from.map(|from| from.0 as usize);
                 let kind = self.kind(payload.name());
                 event.message = Some(Message { from, kind, sent: sent.0, identity: *identity, copy: false });
-                return add_text(&mut event.text, &format!("{payload:?}"));
+                return self.add_text(event, format!("{payload:?}"));
             }
             Note::Sent { at, to, protocol, identity, origin } => {
                 let kind = self.kind(protocol);
@@ -135,29 +136,25 @@ impl Taken {
             }
             Note::Disk(call) => (call.at.0, call.until.0, Deed::Disk(call.clone()), &call.origin),
             Note::Fact { at, fact, origin } => {
-                let text = shortened(&fact.to_string());
-                (at.0, at.0, Deed::Fact { kind: fact.kind.to_string(), text }, origin)
+                let text = self.run.quote(fact.to_string(), TEXT_MAX);
+                (at.0, at.0, Deed::Fact { kind: fact.kind.to_string(), fields: fact.fields.clone(), text }, origin)
             }
             _ => {
                 if let Some(sentence) = note.sentence() {
-                    add_text(&mut event.text, &sentence);
+                    self.add_text(event, sentence);
                 }
                 return;
             }
         };
         event.effects.push(Effect { at, until, deed, taken_back: false, origin: origin.clone() });
     }
-}
 
-fn add_text(all: &mut String, text: &str) {
-    if !all.is_empty() {
-        all.push_str("; ");
+    fn add_text(&self, event: &mut Event, text: String) {
+        if !event.text.is_empty() {
+            event.text.push_str("; ");
+        }
+        event.text.push_str(&self.run.quote(text, TEXT_MAX));
     }
-    all.push_str(&shortened(text));
-}
-
-fn shortened(text: &str) -> String {
-    changes::shortened(&legible::short(text), TEXT_MAX)
 }
 
 /// Pairs the beginning of each fault with its end.
@@ -230,7 +227,7 @@ pub fn number_like(windows: &mut [Window], others: &[Window]) {
 }
 
 /// Marks the effects that a crash undid: those that its victim's last handler would have made after the crash.
-fn taken_back(run: &mut Run) {
+fn undo_effects(run: &mut Run) {
     let mut last: Vec<Option<usize>> = vec![None; run.processes.len()];
     for at in 0..run.events.len() {
         let what = run.events[at].what;
@@ -260,7 +257,7 @@ fn moment(effect: &Effect) -> u64 {
 }
 
 /// Links each send to the event where its message ended, and each copy of a message to the original send.
-fn fates(run: &mut Run) {
+fn link_messages(run: &mut Run) {
     for at in 0..run.events.len() {
         let event = &run.events[at];
         let (Some(message), Some(cause)) = (&event.message, event.cause) else { continue };

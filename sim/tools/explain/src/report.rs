@@ -14,7 +14,7 @@ use crate::sites::{self, Site};
 use contract::Time;
 use contract::plan::Plan;
 use scenario::engine::{Alarm, End, Ended, Phase};
-use scenario::{Blame, Drawn, Exit, Mask, Registry, Scenario};
+use scenario::{Blame, Drawn, Exit, Registry, Scenario};
 use std::sync::{Mutex, MutexGuard, PoisonError};
 
 /// An explained run.
@@ -43,8 +43,6 @@ pub struct Report {
     pub passing: Option<Passing>,
     /// Why no passing run was found, if one was searched for.
     pub alone: Option<String>,
-    /// Hides the scenario's secrets in all that is rendered.
-    pub mask: Mask,
     /// The first pass over executables, which saves their story another one.
     course: Mutex<Option<Course>>,
 }
@@ -85,7 +83,7 @@ impl Report {
                 record::number_like(&mut run.windows, &failing.windows);
                 // A run with another seed differs from the start, and runs without their beginnings cannot be aligned.
                 let is_comparable = !matches!(nearest.change, Change::Seed(_)) && failing.left_out + run.left_out == 0;
-                let difference = is_comparable.then(|| difference::telling(failing, &run, slice)).flatten();
+                let difference = is_comparable.then(|| difference::most_relevant(failing, &run, slice)).flatten();
                 let difference = difference.filter(|it| it.here.is_some() || failing.tail() == 0);
                 report.passing = Some(Passing { run, words: nearest.words, difference });
             }
@@ -187,7 +185,6 @@ impl Report {
             sites,
             passing: None,
             alone,
-            mask: scenario.mask(),
             course: Mutex::new(course),
         }
     }

@@ -7,13 +7,13 @@ use crate::causes::Slice;
 use crate::changes;
 use crate::course::Course;
 use crate::course::quiet;
-use crate::model::{Deed, Effect, Run};
+use crate::model::{Deed, Effect, Run, field_values};
 use contract::ProcessId;
 use contract::report::Style;
 use kernel::What;
 use scenario::engine::Engine;
 use scenario::places::{Place, Symbols};
-use scenario::{Drawn, Registry, Scenario, legible};
+use scenario::{Drawn, Registry, Scenario};
 use std::cell::LazyCell;
 use std::collections::BTreeSet;
 
@@ -52,7 +52,7 @@ pub(crate) fn of_evidence(
     evidence.sort_unstable_by(|a, b| b.cmp(a));
     let mut places = Symbols::default();
     let mut found: Vec<Site> = Vec::new();
-    for (event, effect) in evidence.into_iter().filter_map(|event| telling(run, event)) {
+    for (event, effect) in evidence.into_iter().filter_map(|event| key_effect(run, event)) {
         if found.len() == SITES_MAX {
             break;
         }
@@ -91,11 +91,12 @@ pub(crate) fn of_event(start: Engine, run: &Run, event: usize) -> Option<Site> {
 
 /// The effect that says most about the failure, as an event and an index into its effects. If the event only delivered
 /// a message to a client, or did nothing itself, this is the send that caused it.
-fn telling(run: &Run, event: usize) -> Option<(usize, usize)> {
+fn key_effect(run: &Run, event: usize) -> Option<(usize, usize)> {
     let it = &run.events[event];
     let sent = || {
-        let told = |effect: &Effect| matches!(effect.deed, Deed::Send { fate: Some(fate), .. } if fate == event);
-        it.cause.and_then(|cause| Some((cause, run.events[cause].effects.iter().position(told)?)))
+        let arrives_here =
+            |effect: &Effect| matches!(effect.deed, Deed::Send { fate: Some(fate), .. } if fate == event);
+        it.cause.and_then(|cause| Some((cause, run.events[cause].effects.iter().position(arrives_here)?)))
     };
     let is_client = it.process.is_some_and(|process| run.processes[process].client);
     if is_client && it.message.is_some() {
@@ -105,10 +106,12 @@ fn telling(run: &Run, event: usize) -> Option<(usize, usize)> {
     let named = names(&facts);
     let weight = |effect: &Effect| match &effect.deed {
         // The host states when a process starts or ends, and a bare number tells little because other things share it.
-        Deed::Fact { kind, text } => {
+        Deed::Fact { kind, fields, .. } => {
             let stated = if kind.starts_with("system.") { 1 } else { 2 };
             let weight = |name: &&str| if name.parse::<f64>().is_ok() { 1 } else { 10 };
-            stated + names(text).intersection(&named).map(weight).sum::<u32>()
+            let values = Vec::from_iter(field_values(fields));
+            let own = BTreeSet::from_iter(values.iter().flat_map(|value| names(value)));
+            stated + own.intersection(&named).map(weight).sum::<u32>()
         }
         Deed::Disk(call) if call.operation.is_change() => 1,
         _ => 0,
@@ -149,7 +152,7 @@ fn changed(mut engine: Engine, run: &Run, event: usize) -> Vec<String> {
     let before_cut = before.filter(is_cut).and_then(|cut| (0..cut).rfind(is_handler));
     let [before_cut, before, after] = [before_cut, before, after].map(|index| {
         engine.step_to(run.events[index?].number);
-        Some(engine.world().cell(ProcessId(process as u32))?.view(Style::Pretty).state)
+        Some(run.mask.applied_to(engine.world().cell(ProcessId(process as u32))?.view(Style::Pretty).state))
     });
     let after = after.unwrap_or_default();
     let mut changes = changes::by_path(&before.unwrap_or_default(), &after);
@@ -158,5 +161,5 @@ fn changed(mut engine: Engine, run: &Run, event: usize) -> Vec<String> {
         let others = changes::by_path(&before_cut, &after);
         changes.retain(|path, _| others.contains_key(path));
     }
-    changes::abridged(changes).iter().map(|change| legible::short(change)).collect()
+    changes::abridged(changes)
 }

@@ -12,7 +12,6 @@ const OTHER_RECORD: &str = "sdk.record";
 /// The kinds of assertions that a program can state without an SDK.
 pub(crate) const PLAIN_KINDS: [&str; 5] =
     ["assert.always", "assert.always_or_unreachable", "assert.unreachable", "assert.sometimes", "assert.reachable"];
-const TEXT_CHARS: usize = 1_000;
 
 /// Converts a line of an SDK; `None` if it is no assertion.
 pub fn parse_sdk_record(line: &[u8]) -> Result<Option<Fact>, String> {
@@ -107,5 +106,5 @@ fn described(mut fact: Fact, file: &Json, line: &Json, mut details: Json) -> Fac
 }
 
 fn one_line(text: &str) -> String {
-    text.chars().take(TEXT_CHARS).map(|c| if c.is_control() { ' ' } else { c }).collect()
+    text.replace(char::is_control, " ")
 }

@@ -1,21 +1,25 @@
 //! Keeps a scenario's secrets out of verdicts, stories and logs, which users upload and publish.
 
+use contract::Observed;
 use serde_json::Value;
 use std::borrow::Cow;
+use std::fmt;
 
 pub(crate) const HIDDEN: &str = "***";
-/// Reports put this where they have cut a text.
-const CUT: &str = "...";
 /// A shorter value, such as a port or `true`, would match in too many other places.
 const VALUE_BYTES_MIN: usize = 6;
-/// So much of a value must stand beside a cut to be taken for its beginning or its end.
-const PART_BYTES_MIN: usize = 4;
 
-/// Replaces secrets in texts.
+/// Replaces secrets in texts. It finds only whole ones, so apply it before a text is cut or becomes a signature.
 #[derive(Clone, Default)]
 pub struct Mask {
     /// The longest comes first, because it may contain another.
     pub(crate) forms: Vec<String>,
+}
+
+impl fmt::Debug for Mask {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("Mask").finish_non_exhaustive()
+    }
 }
 
 impl Mask {
@@ -23,15 +27,17 @@ impl Mask {
     pub(super) fn of<'a>(values: impl Iterator<Item = &'a String>, is_public: impl Fn(&str) -> bool) -> Mask {
         let lines = values.flat_map(|value| value.lines()).map(str::trim);
         let secrets = lines.filter(|line| line.len() >= VALUE_BYTES_MIN && !is_public(line));
-        let escaped =
-            |it: &str| [it.to_owned(), it.as_bytes().escape_ascii().to_string(), it.escape_debug().to_string()];
+        let escaped = |it: &str| {
+            let quoted = format!("{it:?}").trim_prefix('"').trim_suffix('"').to_owned();
+            [it.to_owned(), quoted, it.escape_debug().to_string(), it.as_bytes().escape_ascii().to_string()]
+        };
         let mut forms = Vec::from_iter(secrets.flat_map(escaped));
         forms.dedup();
         forms.sort_by_key(|form| std::cmp::Reverse(form.len()));
         Mask { forms }
     }
 
-    /// The text without the secrets, or the parts of them that a cut has left.
+    /// The text without the secrets.
     #[must_use]
     pub fn applied_to(&self, mut text: String) -> String {
         for form in &self.forms {
@@ -39,25 +45,7 @@ impl Mask {
                 text = text.replace(form, HIDDEN);
             }
         }
-        if self.forms.is_empty() || !text.contains(CUT) {
-            return text;
-        }
-        let mut pieces = Vec::from_iter(text.split(CUT).map(str::to_owned));
-        for cut in 1..pieces.len() {
-            let end = pieces[cut - 1].trim_end_matches('"').len();
-            let before = &pieces[cut - 1][..end];
-            if let Some(len) =
-                self.longest_part(end, |form, len| form.get(..len).is_some_and(|it| before.ends_with(it)))
-            {
-                pieces[cut - 1].replace_range(end - len..end, HIDDEN);
-            }
-            let after = &pieces[cut];
-            let is_end = |form: &str, len| form.get(form.len() - len..).is_some_and(|it| after.starts_with(it));
-            if let Some(len) = self.longest_part(after.len(), is_end) {
-                pieces[cut].replace_range(..len, HIDDEN);
-            }
-        }
-        pieces.join(CUT)
+        text
     }
 
     /// Like [`Mask::applied_to`], for bytes that need not be text.
@@ -72,16 +60,18 @@ impl Mask {
         })
     }
 
-    /// For a summary of `source`, which leaves out numbers and brackets, and so may keep only the beginning of a secret.
-    pub(crate) fn apply_to_summary(&self, summary: &mut String, source: &[String]) {
-        for form in self.forms.iter().filter(|form| source.iter().any(|line| line.contains(*form))) {
-            let mut beginnings =
-                (PART_BYTES_MIN..=form.len().min(summary.len())).rev().filter_map(|len| form.get(..len));
-            if let Some(beginning) = beginnings.find(|it| summary.contains(it)) {
-                *summary = summary.replace(beginning, HIDDEN);
+    /// The fact without the secrets in those of its fields that are texts.
+    pub(crate) fn applied_to_fact<'a>(&self, seen: &'a Observed) -> Cow<'a, Observed> {
+        if self.forms.is_empty() {
+            return Cow::Borrowed(seen);
+        }
+        let mut seen = seen.clone();
+        for (_, value) in &mut seen.mark.fields {
+            if let contract::Value::Text(text) = value {
+                self.apply([text]);
             }
         }
-        self.apply([summary]);
+        Cow::Owned(seen)
     }
 
     /// Applies it to each of the texts.
@@ -101,11 +91,6 @@ impl Mask {
             _ => {}
         }
     }
-
-    fn longest_part(&self, len_max: usize, is_there: impl Fn(&str, usize) -> bool) -> Option<usize> {
-        let longest = |form: &String| (PART_BYTES_MIN..=form.len().min(len_max)).rfind(|len| is_there(form, *len));
-        self.forms.iter().filter_map(longest).max()
-    }
 }
 
 #[cfg(test)]
@@ -113,16 +98,16 @@ mod tests {
     use super::*;
 
     #[test]
-    fn secrets_are_hidden_whole_escaped_and_cut() {
-        let values = ["correct-horse", "pä\"ss\\word", "line one\nline two", "8000", "worker"].map(String::from);
+    fn whole_secrets_are_hidden_even_if_escaped() {
+        let values = ["correct-horse", "pä\"ss\\word", "it's \"mine\"", "line one\nline two", "8000", "worker"]
+            .map(String::from);
         let mask = Mask::of(values.iter(), |value| value == "worker");
         for (text, expected) in [
             ("AUTH correct-horse on worker:8000", "AUTH *** on worker:8000"),
             (r#"pä"ss\word, "pä\"ss\\word", "p\xc3\xa4\"ss\\word""#, r#"***, "***", "***""#),
             ("web-0 | line two", "web-0 | ***"),
-            (r#""AUTH correct-ho"... (200 bytes)"#, r#""AUTH ***"... (200 bytes)"#),
-            ("...ct-horse and corre...", "...*** and ***..."),
-            ("a correct horse, ... a cor...", "a correct horse, ... a cor..."),
+            (r#"Login("it's \"mine\"")"#, r#"Login("***")"#),
+            ("not correct... but close", "not correct... but close"),
         ] {
             assert_eq!(mask.applied_to(text.to_owned()), expected);
         }

@@ -30,7 +30,7 @@ impl Judge {
     /// A finding of this kind for each oracle that waits. If none does, `cause` says why the run has not converged.
     pub(crate) fn stall(&self, kind: FindingKind, cause: Option<String>) -> Vec<Finding> {
         let finding = |(oracle, wait): (&str, String), first_wait: &str| Finding {
-            shape: Some(without_numbers(first_wait)),
+            shape: Some(without_numbers(&self.mask.applied_to(first_wait.to_owned()))),
             ..Finding::new(kind, format!("{oracle} waits: {wait}")).by(oracle)
         };
         // One stall makes one client wait, or many. So only the first thing that is waited for names it.

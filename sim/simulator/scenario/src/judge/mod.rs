@@ -14,6 +14,7 @@ pub mod work;
 use crate::application::custody::Custody;
 use crate::application::final_checks::FinalChecks;
 use crate::file::Scenario;
+use crate::file::mask::Mask;
 use crate::judge::activity::{Activity, Sign};
 use crate::judge::causes::Causes;
 use crate::judge::choice::{Asked, Choice, DELIVERY};
@@ -82,6 +83,8 @@ pub struct Judge {
     pub(crate) error_exits: Vec<ErrorExit>,
     /// The last output of its programs.
     pub(crate) logs: NodeLogs,
+    /// Oracles and verdicts make signatures of a program's text, so secrets must be gone before that.
+    pub(crate) mask: Mask,
     asked: Asked,
     /// The processes that stay broken for good.
     pub(crate) excused: BTreeSet<ProcessId>,
@@ -152,6 +155,7 @@ impl Judge {
             calls: CallLog::new(scenario.strict_roles()),
             error_exits: Vec::new(),
             logs: NodeLogs::default(),
+            mask: scenario.mask(),
             asked,
             excused: BTreeSet::new(),
             silent: clients.clone(),
@@ -211,6 +215,8 @@ impl Judge {
         }
         self.exposure.see(seen, &self.panel);
         let kind = &self.kinds[kind];
+        let masked = kind.is_assertion.then(|| self.mask.applied_to_fact(seen));
+        let seen = masked.as_deref().unwrap_or(seen);
         self.activity.see(seen, kind.sign);
         if kind.is_work && self.clients.contains(&seen.process) && !self.done.contains(&seen.process) {
             self.working.insert(seen.process);

@@ -104,7 +104,10 @@ impl Verdict {
                 // Where the run stopped depends on the machine, so two such runs may differ.
                 self.fingerprint = None;
             }
-            End::Panicked(caught) => self.name_failure(self.signature_of(caught), None),
+            End::Panicked(caught) => {
+                let masked = Caught { message: judge.mask.applied_to(caught.message.clone()), ..caught.clone() };
+                self.name_failure(self.signature_of(&masked), None);
+            }
             End::Converged | End::Hopeless => {
                 // A regression test keeps only what its bug needs, and an unrecoverable run ends early.
                 let is_exempt = scenario.is_saved_run(self.seed) || *end == End::Hopeless;

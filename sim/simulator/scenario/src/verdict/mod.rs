@@ -225,15 +225,9 @@ impl Verdict {
 
     /// Hides secrets in the texts that quote what programs have printed.
     pub(crate) fn hide(&mut self, mask: &Mask) {
-        let lines = self.lines();
-        if let Some(signature) = &mut self.findings.signature {
-            mask.apply_to_summary(signature, &lines);
-        }
+        mask.apply(&mut self.findings.signature);
         for Finding { message, shape, ids, quote, .. } in &mut self.findings.list {
-            if let Some(shape) = shape {
-                mask.apply_to_summary(shape, &lines);
-            }
-            mask.apply([message].into_iter().chain(ids).chain(quote));
+            mask.apply([message].into_iter().chain(shape).chain(ids).chain(quote));
         }
         mask.apply(self.error_exits.iter_mut().flat_map(|exit| &mut exit.output));
     }

@@ -1,10 +1,9 @@
-//! Words every event of a run as a step would, for the diagram and the logs on the page.
+//! Describes every event of a run as a step would, for the diagram and the logs on the page.
 
 use super::case::{Case, WatchedEffect};
 use super::screen::printable;
 use super::watched::{PacketText, Watched};
 use super::words;
-use crate::changes::shortened;
 use crate::model::{Deed, Effect};
 use contract::report::{PacketKind, ProcessEvent};
 use kernel::What;
@@ -38,7 +37,7 @@ pub(super) fn of(case: &Case<'_>) -> Vec<Caption> {
         captions[*event].output.push((format!("[{left_out} earlier lines are not on this page]"), true));
     }
     for (event, bytes) in &lines[left_out..] {
-        let line = shortened(String::from_utf8_lossy(bytes).trim_end(), LINE_CHARS);
+        let line = case.run.quote(String::from_utf8_lossy(bytes).trim_end(), LINE_CHARS);
         captions[*event].output.push((printable(&line.replace('\t', "    ")), is_warning(&line)));
     }
     captions
@@ -60,7 +59,7 @@ fn caption(case: &Case<'_>, index: usize) -> Caption {
     let text = is_handler.then(|| Vec::from_iter(parts.chain(others.map(|(_, inner)| inner.to_string()))).join("\n"));
     let effect = |(nth, it): (usize, WatchedEffect<'_>)| match it.effect.deed {
         Deed::Send { .. } => Some((nth, text_of(it.said?)?)),
-        Deed::Disk(_) => Some((nth, words::action(case, index, it, 1).text.replacen(words::CUT_OFF, "", 1))),
+        Deed::Disk(_) => Some((nth, words::effect_text(case, index, it, 1))),
         Deed::Fact { .. } => None,
     };
     Caption {

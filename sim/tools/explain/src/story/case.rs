@@ -4,8 +4,9 @@ use super::episode::Episodes;
 use super::subject::Subject;
 use super::watched::{About, PacketText, Stored, Watched};
 use crate::causes::Slice;
-use crate::model::{Deed, Effect, Run, matters};
-use contract::DiskError;
+use crate::model::{Deed, Effect, Run, field_values, matters};
+use contract::fact::Name;
+use contract::{DiskError, Value};
 use kernel::DiskCall;
 use std::collections::BTreeSet;
 
@@ -86,9 +87,10 @@ impl<'a> Case<'a> {
     }
 
     /// Whether a fact of this event is likely to be one behind the verdict: it shares a value with it.
-    pub fn is_cited(&self, event: usize, fact: &str) -> bool {
+    pub fn is_cited(&self, event: usize, fields: &[(Name, Value)]) -> bool {
         let is_evidence = self.run.has_evidence() && self.slice.evidence.contains(&event);
-        is_evidence && !tokens(fact).is_disjoint(&tokens(&self.run.verdict.lines().join(" ")))
+        let own = || BTreeSet::from_iter(field_values(fields).flat_map(|value| tokens(&value)));
+        is_evidence && !own().is_disjoint(&tokens(&self.run.verdict.lines().join(" ")))
     }
 }
 

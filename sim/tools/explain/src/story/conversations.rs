@@ -6,6 +6,7 @@ use super::watched::{PacketText, Watched};
 use crate::model::Run;
 use contract::report::TcpSegment;
 use kernel::What;
+use scenario::Mask;
 use scenario::application::wire::{self, Frame};
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
@@ -32,23 +33,24 @@ struct Stream {
 
 /// Sets `heard` and `said`, with their whole texts.
 pub(super) fn annotate(all: &mut [Watched], run: &Run, subject: &Subject) {
-    let mut streams = reassemble(all, subject);
+    let mask = &run.mask;
+    let mut streams = reassemble(all, subject, mask);
     for (watched, event) in all.iter_mut().zip(&run.events) {
         if let Some(segment) = watched.arrived.as_ref().filter(|_| event.what == What::Deliver) {
-            watched.heard = streams.get_mut(&segment.from).and_then(|stream| stream.receive(segment, subject));
+            watched.heard = streams.get_mut(&segment.from).and_then(|stream| stream.receive(segment, subject, mask));
             if let Some((said, asker)) = watched.heard.as_mut().zip(streams.get(&segment.to)) {
                 said.request.clone_from(&asker.last_request);
             }
         }
         for (&effect, segment) in &watched.segments {
-            let mut said = streams.get_mut(&segment.from).and_then(|stream| stream.send(segment, subject));
+            let mut said = streams.get_mut(&segment.from).and_then(|stream| stream.send(segment, subject, mask));
             if let Some((said, asker)) = said.as_mut().zip(streams.get(&segment.to)) {
                 said.request.clone_from(&asker.last_request);
             }
             // A packet that a crash has cut off never arrives, so no later event shows its bytes.
             let is_cut = event.effects.get(effect).is_some_and(|it| it.taken_back);
-            let said =
-                said.or_else(|| is_cut.then(|| PacketText { text: raw(segment, subject), ..PacketText::default() }));
+            let said = said
+                .or_else(|| is_cut.then(|| PacketText { text: raw(segment, subject, mask), ..PacketText::default() }));
             watched.said.extend(said.map(|said| (effect, said)));
         }
     }
@@ -74,12 +76,15 @@ pub(super) fn finish(all: &mut [Watched], subject: &Subject, packets: &[(usize, 
     }
 }
 
-fn raw(TcpSegment { data, .. }: &TcpSegment, subject: &Subject) -> String {
-    if data.is_empty() { String::new() } else { subject.excerpt(&format!("\"{}\"", data.escape_ascii()), FRAME_CHARS) }
+fn raw(TcpSegment { data, .. }: &TcpSegment, subject: &Subject, mask: &Mask) -> String {
+    if data.is_empty() {
+        return String::new();
+    }
+    subject.excerpt(&format!("\"{}\"", mask.applied_to_bytes(data).escape_ascii()), FRAME_CHARS)
 }
 
 /// The streams by their senders.
-fn reassemble(all: &[Watched], subject: &Subject) -> BTreeMap<u64, Stream> {
+fn reassemble(all: &[Watched], subject: &Subject, mask: &Mask) -> BTreeMap<u64, Stream> {
     let mut streams = BTreeMap::<u64, Stream>::new();
     let (mut clients, mut servers) = (BTreeSet::new(), BTreeMap::new());
     for TcpSegment { from, to, offset, data } in all.iter().flat_map(|watched| watched.segments.values()) {
@@ -97,7 +102,8 @@ fn reassemble(all: &[Watched], subject: &Subject) -> BTreeMap<u64, Stream> {
         let Some(decoded) = wire::decode(&streams[&client].bytes, replies, &|header| subject.is_in(header)) else {
             continue;
         };
-        for (end, frames) in [(client, decoded.requests), (server, decoded.replies)] {
+        for (end, mut frames) in [(client, decoded.requests), (server, decoded.replies)] {
+            mask.apply(frames.iter_mut().map(|frame| &mut frame.text));
             let stream = streams.entry(end).or_default();
             (stream.frames, stream.is_reply, stream.is_database) = (Some(frames), end == server, decoded.is_database);
         }
@@ -106,10 +112,10 @@ fn reassemble(all: &[Watched], subject: &Subject) -> BTreeMap<u64, Stream> {
 }
 
 impl Stream {
-    fn send(&mut self, segment: &TcpSegment, subject: &Subject) -> Option<PacketText> {
+    fn send(&mut self, segment: &TcpSegment, subject: &Subject, mask: &Mask) -> Option<PacketText> {
         let before = self.sent;
         self.sent = before.max(segment.offset as usize + segment.data.len());
-        let mut said = self.said(before..self.sent, segment, subject)?;
+        let mut said = self.said(before..self.sent, segment, subject, mask)?;
         if said.is_decoded && !said.is_reply && !said.text.is_empty() {
             said.is_repeated = !self.requests.insert(said.text.clone());
             self.last_request = subject.excerpt(&said.text, FRAME_CHARS);
@@ -117,23 +123,23 @@ impl Stream {
         Some(said)
     }
 
-    fn receive(&mut self, segment: &TcpSegment, subject: &Subject) -> Option<PacketText> {
+    fn receive(&mut self, segment: &TcpSegment, subject: &Subject, mask: &Mask) -> Option<PacketText> {
         let before = self.received;
         self.early.insert(segment.offset as usize, segment.offset as usize + segment.data.len());
         while let Some(next) = self.early.first_entry().filter(|next| *next.key() <= self.received) {
             self.received = self.received.max(next.remove());
         }
-        self.said(before..self.received, segment, subject)
+        self.said(before..self.received, segment, subject, mask)
     }
 
     /// `new` is the part of the stream that the packet adds. `None` if the packet is best shown as it is.
-    fn said(&self, new: Range<usize>, segment: &TcpSegment, subject: &Subject) -> Option<PacketText> {
+    fn said(&self, new: Range<usize>, segment: &TcpSegment, subject: &Subject, mask: &Mask) -> Option<PacketText> {
         let covers = |frames: &&Vec<Frame>| {
             segment.data.is_empty() || frames.last().is_some_and(|last| new.start < last.end || new.is_empty())
         };
         let Some(frames) = self.frames.as_ref().filter(covers) else {
             return subject.is_in(&segment.data).then(|| PacketText {
-                text: raw(segment, subject),
+                text: raw(segment, subject, mask),
                 has_subject: true,
                 ..PacketText::default()
             });

@@ -27,7 +27,7 @@ pub fn text_around(report: &Report, story: &[String]) -> String {
 
 pub(super) fn text_with_replay(report: &Report, story: &[String], replay: &str) -> String {
     let text = fmt::from_fn(|out| write_report(out, report, story)).to_string();
-    format!("{}replay: {replay}\n", report.mask.applied_to(text))
+    format!("{}replay: {replay}\n", report.failing.mask.applied_to(text))
 }
 
 fn write_report(out: &mut Formatter<'_>, report: &Report, story: &[String]) -> fmt::Result {
@@ -62,7 +62,7 @@ fn write_report(out: &mut Formatter<'_>, report: &Report, story: &[String]) -> f
         }
         writeln!(out)?;
     }
-    tell(out, run, &report.slice)?;
+    causes(out, run, &report.slice)?;
     compare(out, report)
 }
 
@@ -115,7 +115,7 @@ fn code(out: &mut Formatter<'_>, report: &Report) -> fmt::Result {
     Ok(())
 }
 
-fn tell(out: &mut Formatter<'_>, run: &Run, slice: &Slice) -> fmt::Result {
+fn causes(out: &mut Formatter<'_>, run: &Run, slice: &Slice) -> fmt::Result {
     if !run.verdict.failed() {
         return writeln!(out, "the run passed, so there is nothing to explain; `--perfetto` shows the whole run\n");
     }
@@ -123,13 +123,13 @@ fn tell(out: &mut Formatter<'_>, run: &Run, slice: &Slice) -> fmt::Result {
     let cone = counted(slice.count(Near::Before), "event");
     let all = run.events.len();
     writeln!(out, "causes: {direct} among {cone} in the causal cone, of {all} recorded")?;
-    let told: Vec<usize> = (0..all).filter(|index| slice.near[*index] >= Near::Direct).collect();
-    let begin = beginning(run, slice, &told);
+    let listed: Vec<usize> = (0..all).filter(|index| slice.near[*index] >= Near::Direct).collect();
+    let begin = beginning(run, slice, &listed);
     if begin > 0 {
         writeln!(out, "          {begin} earlier ones, before the first fault or evidence, are omitted")?;
     }
-    let omitted = if run.has_evidence() { 0..0 } else { begin + STALL_ENDS..told.len().saturating_sub(STALL_ENDS) };
-    for (nth, &index) in told.iter().enumerate().skip(begin) {
+    let omitted = if run.has_evidence() { 0..0 } else { begin + STALL_ENDS..listed.len().saturating_sub(STALL_ENDS) };
+    for (nth, &index) in listed.iter().enumerate().skip(begin) {
         if omitted.contains(&nth) {
             if nth == omitted.start {
                 writeln!(out, "          {} more are omitted; the page has them", omitted.len())?;
@@ -154,13 +154,13 @@ fn tell(out: &mut Formatter<'_>, run: &Run, slice: &Slice) -> fmt::Result {
 
 /// Where the story begins: a few steps before the first event that a fault affected or that stated a fact of the
 /// verdict. Everything before that is ordinary operation.
-fn beginning(run: &Run, slice: &Slice, told: &[usize]) -> usize {
+fn beginning(run: &Run, slice: &Slice, listed: &[usize]) -> usize {
     const RUN_UP: usize = 4;
     let matters = |index: &usize| {
         let event = &run.events[*index];
         slice.near[*index] == Near::Evidence || event.what == What::Strike || !event.met.is_empty()
     };
-    told.iter().position(matters).unwrap_or_default().saturating_sub(RUN_UP)
+    listed.iter().position(matters).unwrap_or_default().saturating_sub(RUN_UP)
 }
 
 fn compare(out: &mut Formatter<'_>, report: &Report) -> fmt::Result {
@@ -172,7 +172,7 @@ fn compare(out: &mut Formatter<'_>, report: &Report) -> fmt::Result {
     };
     writeln!(out, "the nearest passing run is {}", passing.words)?;
     if let Some(difference) = &passing.difference {
-        writeln!(out, "{} is at {}, in the {}", difference.which(), Time(difference.at), difference.part)?;
+        writeln!(out, "{} is at {}, in the {}", difference.which(), Time(difference.at), difference.part.name())?;
         writeln!(out, "  failing: {}", difference.here_says)?;
         writeln!(out, "  passing: {}", difference.there_says)?;
     }

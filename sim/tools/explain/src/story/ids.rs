@@ -8,11 +8,10 @@
 //! number of a ticket.
 
 use super::mentions::{Item, Mention, Mentions, Source, last_token};
-use super::subject::{Subject, leaves};
+use super::subject::Subject;
 use super::watched::{About, Watched};
-use crate::model::Run;
+use crate::model::{Run, leaves};
 use kernel::What;
-use scenario::legible;
 use std::collections::{BTreeMap, BTreeSet};
 
 /// An id of this length counts in any slot.
@@ -36,11 +35,9 @@ pub(super) fn follow(
     let value = last_token(value);
     let facts = all.iter().flat_map(|watched| &watched.facts).filter(|fact| is_judged(&fact.kind));
     let siblings = facts.filter_map(|fact| fact.get(field)).flat_map(leaves).chain([value.to_owned()]);
-    let texts = BTreeSet::from_iter(
-        siblings.flat_map(|text| [legible::short(last_token(&text)), last_token(&text).to_owned()]),
-    );
+    let texts = BTreeSet::from_iter(siblings.map(|text| last_token(&text).to_owned()));
     let mentions = Mentions::of(run, all, &texts);
-    let own = BTreeSet::from_iter([value, &legible::short(value)].into_iter().filter_map(|it| mentions.index_of(it)));
+    let own = BTreeSet::from_iter(mentions.index_of(value));
     let unique = texts.iter().filter(|text| text.len() >= UNIQUE_CHARS).filter_map(|text| mentions.index_of(text));
     let slots = first_slots(&mentions, run, subject, &own, is_judged);
     let mut ids = Space { slots, unique: unique.collect() };

@@ -4,13 +4,11 @@
 
 use super::episode::Episodes;
 use super::state::Change;
-use super::subject::leaves;
 use super::watched::{PacketText, Watched};
 use crate::changes::shortened;
-use crate::model::{Deed, Run};
+use crate::model::{Deed, Run, leaves};
 use contract::Fact;
 use contract::report::{ProcessEvent, TcpSegment};
-use scenario::legible;
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Write;
 
@@ -70,7 +68,7 @@ impl Mentions {
         let mut mentions = Mentions::default();
         for (event, watched) in all.iter().enumerate() {
             let step = episodes.first(event);
-            let mut reader = Reader { mentions: &mut mentions, ids, event, step, is_program: watched.is_program };
+            let mut reader = Reader { mentions: &mut mentions, ids, event, step };
             if watched.is_program {
                 reader.program(watched);
             } else {
@@ -109,7 +107,6 @@ struct Reader<'m> {
     ids: &'m BTreeSet<String>,
     event: usize,
     step: usize,
-    is_program: bool,
 }
 
 impl Reader<'_> {
@@ -195,11 +192,10 @@ impl Reader<'_> {
 
     /// Adds the values of a text to the latest item. `root` says what the text is, and `word` precedes it.
     fn read(&mut self, root: &str, word: &str, text: &str, fact: Option<&str>) {
-        let short = (!self.is_program).then(|| legible::short(text));
         let Mentions { slots, values, items, slot_indexes, value_indexes } = &mut *self.mentions;
         let Some(item) = items.last_mut() else { return };
         let mut key = String::new();
-        scan(short.as_deref().unwrap_or(text), word, self.ids, |context, value| {
+        scan(text, word, self.ids, |context, value| {
             key.clear();
             _ = write!(key, "{root} {} {} {}", context.owner, context.word, context.nth);
             let slot = intern(slot_indexes, slots, &key, || Slot {

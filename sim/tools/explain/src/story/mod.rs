@@ -55,7 +55,7 @@ const SUBJECT_LINES: usize = 2;
 const SCREEN_LINES: usize = 40;
 const WAITS_SHOWN: usize = 6;
 /// The steps in the full text and on the page.
-const TOLD_MAX: usize = 100;
+const STEPS_MAX: usize = 100;
 /// Characters of a state on the page.
 const STATE_CHARS: usize = 20_000;
 /// Lines of code before and after a place on the page.
@@ -75,13 +75,13 @@ pub struct Story {
     is_application: bool,
     /// The number of steps on the screen, if that is not [`SHOWN`].
     shown: Option<usize>,
-    /// What a stalled system keeps doing.
-    repeats: Vec<String>,
+    /// What the system keeps doing, if it has stalled.
+    repeats: Option<Vec<String>>,
     /// Where a lost value was last seen.
     last_seen: Option<String>,
     /// Where the threads and tasks of programs wait at the end of a stall.
     waits: Vec<String>,
-    /// A gap can cause a failure long after its step, which then ranks too low to be told.
+    /// A gap can cause a failure long after its step, which then ranks too low to be shown.
     unsimulated: Vec<Unsimulated>,
     first_watched: u64,
     blame: Option<Blame>,
@@ -110,7 +110,7 @@ impl Story {
         }
         let is_stall = *course.end.phase() == Phase::Over(End::NotConverged);
         if is_stall {
-            story.repeats = repeats::repeats(course.end.world_mut(), &report.failing);
+            story.repeats = Some(repeats::repeats(course.end.world_mut(), &report.failing));
         }
         story.is_application = scenario.kind.is_application();
         let ranked = rank::ranked(&story.case(report));
@@ -122,7 +122,7 @@ impl Story {
         if is_stall || course.end.judge.violation().is_some_and(|violation| violation.loss) {
             story.last_seen = story.trail.last_seen(&story.case(report));
         }
-        story.tell(report);
+        story.build_steps(report);
         story
     }
 
@@ -147,13 +147,13 @@ impl Story {
         }
     }
 
-    fn tell(&mut self, report: &Report) {
+    fn build_steps(&mut self, report: &Report) {
         let case = self.case(report);
         let mut symbols = Symbols::default();
         let suspects = program::suspect_files(&case);
-        let told = self.ranked.iter().zip(1..=TOLD_MAX);
+        let ranked = self.ranked.iter().zip(1..=STEPS_MAX);
         let mut steps: Vec<Step> =
-            told.map(|(event, rank)| Step::new(&case, *event, rank, &suspects, &mut symbols)).collect();
+            ranked.map(|(event, rank)| Step::new(&case, *event, rank, &suspects, &mut symbols)).collect();
         steps.sort_by_key(|step| step.event);
         self.steps = steps;
     }
@@ -169,7 +169,7 @@ impl Story {
             let event = self.episodes.first(event);
             self.ranked.retain(|other| *other != event);
             self.ranked.insert(0, event);
-            self.tell(report);
+            self.build_steps(report);
         }
         self.since = Some((commit.to_owned(), divergence));
     }
@@ -181,7 +181,7 @@ impl Story {
 
     /// Up to a hundred steps, with all of their changes and actions.
     pub fn lines(&self, report: &Report) -> Vec<String> {
-        self.laid_out(report, TOLD_MAX).0
+        self.laid_out(report, STEPS_MAX).0
     }
 
     /// The lines for the steps up to a rank, and for each of those steps the number of its last line.
@@ -191,8 +191,9 @@ impl Story {
         if shown.is_empty() {
             return Default::default();
         }
-        let mut lines =
-            Vec::from_iter(self.repeats.iter().map(|line| screen::cut(&screen::printable(line), screen::WIDTH)));
+        let fitted =
+            |line: String| screen::cut(&screen::printable(&report.failing.mask.applied_to(line)), screen::WIDTH);
+        let mut lines = Vec::from_iter(self.repeat_lines().into_iter().map(fitted));
         lines.push(format!("{} (~ changed, > did, ! went wrong):", self.heading(shown.len())));
         let laid_out = |step: &Step, room: Room| screen::lines(step, &report.failing, &self.subject, room);
         let size = |usual: usize| shown.iter().map(|step| laid_out(step, self.room(step, usual)).len()).sum::<usize>();
@@ -202,7 +203,7 @@ impl Story {
             lines.extend(laid_out(step, if most == SHOWN { self.room(step, usual) } else { Room::Unlimited }));
             ends.push((step.event, lines.len()));
         }
-        lines.extend(self.other_names().map(|line| screen::cut(&screen::printable(&line), screen::WIDTH)));
+        lines.extend(self.other_names().map(fitted));
         lines.extend(self.last_seen.as_deref().map(screen::printable));
         let waits = self.waits.iter().take(if most == SHOWN { WAITS_SHOWN } else { usize::MAX });
         lines.extend(waits.map(|wait| format!("In the end, {}", screen::printable(wait))));
@@ -210,15 +211,24 @@ impl Story {
             lines.push(format!("`--text` has {} more.", self.waits.len() - WAITS_SHOWN));
         }
         lines.extend(self.unsimulated.iter().map(|gap| screen::printable(&format!("Not simulated: {gap}"))));
-        lines.extend(self.comparison().iter().map(|line| screen::cut(line, screen::WIDTH)));
-        report.mask.apply(&mut lines);
+        lines.extend(self.comparison().into_iter().map(fitted));
+        report.failing.mask.apply(&mut lines);
         (lines, ends)
+    }
+
+    fn repeat_lines(&self) -> Vec<String> {
+        let Some(repeats) = &self.repeats else { return Vec::new() };
+        if repeats.is_empty() {
+            return vec!["No fact, error or exit repeats at the end.".to_owned()];
+        }
+        let lines = repeats.iter().map(|line| format!("  {line}"));
+        ["What still repeats at the end:".to_owned()].into_iter().chain(lines).collect()
     }
 
     /// Names the aliases that stand for the subject in some step.
     fn other_names(&self) -> Option<String> {
-        let is_told = |alias: &&str| self.steps.iter().flat_map(Step::texts).any(|text| text.contains(*alias));
-        let aliases = Vec::from_iter(self.subject.aliases().filter(is_told));
+        let is_shown = |alias: &&str| self.steps.iter().flat_map(Step::texts).any(|text| text.contains(*alias));
+        let aliases = Vec::from_iter(self.subject.aliases().filter(is_shown));
         let title = self.subject.title().filter(|_| !aliases.is_empty())?;
         Some(format!("{title} travels with {}.", aliases.join(" and ")))
     }
@@ -229,7 +239,7 @@ impl Story {
             true if self.trail.steps.contains(&step.event) => usual.min(screen::PROGRAM_LINES) + SUBJECT_LINES,
             true if self.trail.steps.is_empty() => usual.clamp(3, screen::PROGRAM_LINES),
             true => usual.min(2),
-            false if step.texts().any(|text| self.subject.is_in(text)) => usual + SUBJECT_LINES,
+            false if step.has_subject(&self.subject) => usual + SUBJECT_LINES,
             false => usual,
         })
     }
@@ -256,7 +266,7 @@ impl Story {
     /// The story for programs. `line` is where a step ends on the screen, or else in the full text.
     pub fn json(&self, report: &Report) -> Value {
         let run = &report.failing;
-        let ends = [self.laid_out(report, SHOWN).1, self.laid_out(report, TOLD_MAX).1].concat();
+        let ends = [self.laid_out(report, SHOWN).1, self.laid_out(report, STEPS_MAX).1].concat();
         let step = |step: &Step| {
             let event = &run.events[step.event];
             json!({
@@ -269,8 +279,8 @@ impl Story {
         json!({
             "shown": self.shown.unwrap_or(SHOWN),
             "waits": self.waits,
-        "repeats": self.repeats.iter().skip(1).map(|line| line.trim()).collect::<Vec<_>>(),
-        "last_seen": self.last_seen,
+            "repeats": self.repeats.as_deref().unwrap_or_default(),
+            "last_seen": self.last_seen,
             "steps": self.steps.iter().map(step).collect::<Vec<_>>(),
             "ranked": self.ranked.iter().map(|event| run.events[*event].number).collect::<Vec<_>>(),
             "since": self.since.as_ref().map(|(commit, divergence)| json!({"commit": commit, "divergence": divergence})),
@@ -298,7 +308,7 @@ impl Story {
         let differs = self.since.as_ref().and_then(|(_, divergence)| report.failing.index(divergence.as_ref()?.event));
         let differs = differs.map(|event| self.episodes.first(event));
         json!({
-            "shown": self.shown.unwrap_or(SHOWN), "count": self.ranked.len(), "notes": ([self.repeats.clone(), Vec::from_iter(self.other_names().into_iter().chain(self.last_seen.clone())), self.waits.clone(), self.comparison()].concat()), "differs": differs,
+            "shown": self.shown.unwrap_or(SHOWN), "count": self.ranked.len(), "notes": ([self.repeat_lines(), Vec::from_iter(self.other_names().into_iter().chain(self.last_seen.clone())), self.waits.clone(), self.comparison()].concat()), "differs": differs,
             "steps": self.steps.iter().map(step).collect::<Vec<_>>(),
         })
     }

@@ -7,6 +7,7 @@ use crate::model::{Deed, Effect};
 use contract::Open;
 use contract::report::{PacketKind, ProcessEvent};
 use kernel::{CallWords, DiskCall, Operation, Target};
+use scenario::Mask;
 use scenario::application::traceback::{is_detail, is_warning, raised_at};
 use std::collections::BTreeSet;
 
@@ -40,7 +41,7 @@ pub(super) fn suspect_files<'c>(case: &Case<'c>) -> BTreeSet<&'c Target> {
 
 /// The actions of the episode that begins with `first`, in order.
 pub(super) fn actions(case: &Case<'_>, first: usize, suspects: &BTreeSet<&Target>) -> Vec<Action> {
-    let mut all = Actions { is_application: case.is_application, ..Actions::default() };
+    let mut all = Actions { is_application: case.is_application, mask: case.run.mask.clone(), ..Actions::default() };
     for &index in case.episodes.events(first) {
         if let Some(reply) = case.watched[index].heard.as_ref().filter(|said| index != first && !said.text.is_empty()) {
             all.add_reply(&reply.text);
@@ -74,6 +75,7 @@ struct Actions<'r> {
     /// Whether a crash has undone the rest of the episode.
     is_cut: bool,
     is_application: bool,
+    mask: Mask,
 }
 
 impl<'r> Actions<'r> {
@@ -99,7 +101,7 @@ impl<'r> Actions<'r> {
     }
 
     fn flush_output(&mut self) {
-        let text = String::from_utf8_lossy(&std::mem::take(&mut self.output)).into_owned();
+        let text = self.mask.applied_to(String::from_utf8_lossy(&std::mem::take(&mut self.output)).into_owned());
         let lines = Vec::from_iter(text.lines());
         for (at, line) in lines.iter().enumerate() {
             let (text, weight) = match (!is_detail(line)).then(|| raised_at(&lines, at)) {
@@ -174,7 +176,7 @@ fn weight(case: &Case<'_>, index: usize, it: WatchedEffect<'_>, suspects: &BTree
             Deed::Fact { kind, .. } if kind == scenario::CHECKED => Weight::Essential,
             Deed::Send { .. } if it.said.is_some_and(|said| said.is_repeated) => Weight::Suspect,
             Deed::Send { .. } if it.said.is_some() => Weight::Essential,
-            Deed::Fact { text, .. } if case.is_cited(index, text) => Weight::Essential,
+            Deed::Fact { fields, .. } if case.is_cited(index, fields) => Weight::Essential,
             Deed::Send { fate: Some(fate), .. } if case.watched[*fate].is_handshake() => Weight::Detail,
             _ => Weight::Ordinary,
         });

@@ -8,10 +8,9 @@ use super::case::{Case, tokens};
 use super::stall;
 use super::watch::is_handler;
 use crate::causes::Because;
-use crate::model::{Deed, Event};
+use crate::model::{Deed, Event, field_values};
 use contract::machine::Notice;
 use kernel::{FaultKind, Operation, Target, What};
-use scenario::legible;
 use std::collections::{BTreeMap, BTreeSet};
 
 // The share of an event's relevance that passes to an earlier one. These numbers and the ones below were chosen on the
@@ -123,7 +122,7 @@ impl Case<'_> {
         let is_client = self.is_client(index);
         match event.what {
             What::Crash | What::Halt | What::Refuse => 1.0,
-            What::Strike => f64::from(u8::from(self.is_fault_to_tell(event) || !watched.lost.is_empty())),
+            What::Strike => f64::from(u8::from(self.is_fault_a_step(event) || !watched.lost.is_empty())),
             What::Drop | What::Relief => 0.0,
             _ if watched.notice == Some(Notice::FinalCheck) => 0.0,
             _ if watched.begins_step() || !watched.warnings().is_empty() => 1.0,
@@ -163,7 +162,7 @@ impl Case<'_> {
     }
 
     /// A crash is told where it ends a process, and a fault without an effect not at all.
-    fn is_fault_to_tell(&self, event: &Event) -> bool {
+    fn is_fault_a_step(&self, event: &Event) -> bool {
         let Some(index) = event.window else { return false };
         let window = &self.run.windows[index];
         let is_first = self.run.events[window.event].number == event.number;
@@ -236,7 +235,7 @@ impl Case<'_> {
             }
             let causes = self.slice.because[index].iter().map(|&(earlier, why)| (earlier, self.share(index, why)));
             for (earlier, share) in causes.chain(writers[index].iter().copied()) {
-                // An event that tells nothing is no distance, and neither is one within an episode.
+                // Relevance hardly decays across hidden events, or within an episode.
                 let is_within = self.episodes.first(earlier) == self.episodes.first(index);
                 let share = if interest[index] > 0.0 && !is_within { share } else { share.max(0.99) };
                 relevance[earlier] = relevance[earlier].max(relevance[index] * share);
@@ -286,19 +285,17 @@ impl Case<'_> {
     fn values(&self, index: usize) -> Values {
         let event = &self.run.events[index];
         let mut values = Values { used: tokens(&event.text), written: BTreeSet::new() };
-        values
-            .used
-            .extend(self.watched[index].timer_name().into_iter().flat_map(|timer| tokens(&legible::short(timer))));
+        values.used.extend(self.watched[index].timer_name().into_iter().flat_map(tokens));
         for effect in &event.effects {
             match &effect.deed {
-                Deed::Fact { text, .. } => values.used.extend(tokens(text)),
+                Deed::Fact { fields, .. } => values.used.extend(field_values(fields).flat_map(|value| tokens(&value))),
                 Deed::Send { fate: Some(fate), .. } => values.used.extend(tokens(&self.run.events[*fate].text)),
                 _ => {}
             }
         }
         for change in &self.watched[index].changes {
             for text in [Some(&change.path), change.before.as_ref(), change.after.as_ref()].into_iter().flatten() {
-                values.written.extend(tokens(&legible::short(&crate::changes::shortened(text, 2_000))));
+                values.written.extend(tokens(&crate::changes::shortened(text, 2_000)));
             }
         }
         values

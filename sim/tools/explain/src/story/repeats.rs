@@ -6,7 +6,6 @@ use contract::report::ProcessEvent;
 use contract::{DiskError, Duration};
 use kernel::{Note, World};
 use scenario::application::traceback::is_warning;
-use scenario::legible;
 use scenario::panics::{self, without_numbers};
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
@@ -34,7 +33,7 @@ pub(super) fn repeats(world: &mut World, run: &Run) -> Vec<String> {
             let is_system = run.processes.iter().any(|process| process.name == line.process && !process.client);
             let is_exit = line.what == kernel::What::Halt.word();
             for (kind, example) in
-                world.take_notes(line.event).iter().filter(|_| is_system).flat_map(|it| traits(it, is_exit))
+                world.take_notes(line.event).iter().filter(|_| is_system).flat_map(|it| symptoms(it, is_exit))
             {
                 let new = Repeat { who: without_main(&line.process).to_owned(), example, count: 0 };
                 all.entry((without_numbers(&line.process), kind)).or_insert(new).count += 1;
@@ -46,22 +45,16 @@ pub(super) fn repeats(world: &mut World, run: &Run) -> Vec<String> {
     }
     let mut all = Vec::from_iter(all.into_iter().filter(|(_, repeat)| repeat.count > 1));
     all.sort_by_cached_key(|((_, kind), _)| Reverse(first_stated(run, kind)));
-    let lines = all
-        .into_iter()
-        .take(LINES_MAX)
-        .map(|(_, Repeat { who, example, count })| format!("  {who}, {count} times: {example}"));
-    let lines = Vec::from_iter(lines);
-    let heading =
-        if lines.is_empty() { "No fact, error or exit repeats at the end." } else { "What still repeats at the end:" };
-    [vec![heading.to_owned()], lines].concat()
+    let line = |(_, Repeat { who, example, count })| run.mask.applied_to(format!("{who}, {count} times: {example}"));
+    all.into_iter().take(LINES_MAX).map(line).collect()
 }
 
 /// What a reader would notice, each as its kind and in full.
-fn traits(note: &Note, is_exit: bool) -> Vec<(String, String)> {
+fn symptoms(note: &Note, is_exit: bool) -> Vec<(String, String)> {
     let by_text = |text: String| (without_numbers(&text), text);
     match note {
         Note::Fact { fact, .. } if !fact.kind.starts_with("system.") => {
-            vec![(fact.kind.to_string(), format!("states {}", legible::short(&fact.to_string())))]
+            vec![(fact.kind.to_string(), format!("states {fact}"))]
         }
         Note::Disk(call) if !matches!(call.outcome, Ok(()) | Err(DiskError::NotFound | DiskError::Exists)) => {
             vec![by_text(call.to_string())]

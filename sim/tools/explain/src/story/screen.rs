@@ -35,7 +35,7 @@ pub(super) fn lines(step: &Step, run: &Run, subject: &Subject, room: Room) -> Ve
     let place = step.place.as_ref().map(|place| format!("{}:{}", short_path(&place.file), place.line));
     let Room::Lines(most) = room else {
         let mut lines = vec![place.map_or(head.clone(), |place| format!("{head}  {place}"))];
-        lines.extend(step.changes.iter().map(|change| format!("{INDENT}~ {}", printable(change))));
+        lines.extend(step.changes.iter().map(|change| format!("{INDENT}~ {}", printable(&change.text))));
         for (action, place) in step.actions.iter().zip(&step.places) {
             let sign = if action.is_trouble { '!' } else { '>' };
             let place = place.as_ref().map(|place| format!("  {}:{}", short_path(&place.file), place.line));
@@ -54,15 +54,16 @@ pub(super) fn lines(step: &Step, run: &Run, subject: &Subject, room: Room) -> Ve
     for rest in &mut lines[1..] {
         rest.insert_str(0, &format!("{INDENT}  "));
     }
-    let item = |text: &str, weight| Item {
+    let item = |text: &str, weight, has_subject| Item {
         text: printable(text),
-        weight: if subject.is_in(text) { Weight::Essential } else { weight },
+        weight: if has_subject { Weight::Essential } else { weight },
+        has_subject,
     };
     let items = |is_trouble: bool| {
         let actions = step.actions.iter().filter(|it| it.is_trouble == is_trouble && it.weight > Weight::Detail);
-        actions.map(|action| item(&action.text, action.weight)).collect::<Vec<_>>()
+        actions.map(|action| item(&action.text, action.weight, subject.is_in(&action.text))).collect::<Vec<_>>()
     };
-    let changes = step.changes.iter().map(|text| item(text, Weight::Ordinary)).collect();
+    let changes = step.changes.iter().map(|change| item(&change.text, Weight::Ordinary, change.has_subject)).collect();
     let mut groups = [('~', changes), ('>', items(false)), ('!', items(true))];
     // What a program did after an error is its reaction.
     if step.is_program && step.actions.first().is_some_and(|action| action.is_trouble) {
@@ -88,20 +89,21 @@ fn wrapped(text: &str, width: usize, lines: usize, subject: &Subject) -> Vec<Str
 struct Item {
     text: String,
     weight: Weight,
+    has_subject: bool,
 }
 
 /// As many of the heaviest items as fit into `most` lines, in their order.
 fn heaviest(items: &[Item], most: usize, subject: &Subject) -> Vec<String> {
     /// No line holds more items.
     const ON_A_LINE: usize = 8;
-    if items.iter().all(|item| item.weight == items[0].weight && !subject.is_in(&item.text)) {
+    if items.iter().all(|item| item.weight == items[0].weight && !item.has_subject) {
         return packed(&items.iter().map(|item| item.text.clone()).collect::<Vec<_>>(), most);
     }
     let mut chosen: Vec<usize> = (0..items.len()).collect();
-    chosen.sort_by_key(|index| Reverse((items[*index].weight, subject.is_in(&items[*index].text))));
+    chosen.sort_by_key(|index| Reverse((items[*index].weight, items[*index].has_subject)));
     chosen.truncate(most * ON_A_LINE);
     let essentials = items.iter().filter(|item| item.weight == Weight::Essential).count();
-    let lines_of = |item: &Item| if essentials < most && subject.is_in(&item.text) { 2 } else { 1 };
+    let lines_of = |item: &Item| if essentials < most && item.has_subject { 2 } else { 1 };
     loop {
         let mut in_order = chosen.clone();
         in_order.sort_unstable();
@@ -182,7 +184,7 @@ mod tests {
 
     #[test]
     fn the_lightest_items_are_left_out() {
-        let item = |letter: &str, weight| Item { text: letter.repeat(50), weight };
+        let item = |letter: &str, weight| Item { text: letter.repeat(50), weight, has_subject: false };
         let items = [item("a", Weight::Routine), item("b", Weight::Ordinary), item("c", Weight::Essential)];
         assert_eq!(heaviest(&items, 1, &Subject::default()), [format!("{}; {} (+1)", items[1].text, items[2].text)]);
     }

@@ -8,7 +8,9 @@
 use super::case::Case;
 use super::watch::is_handler;
 use super::watched::About;
-use crate::model::Deed;
+use crate::model::{Deed, leaves};
+use contract::Value;
+use contract::fact::Name;
 use kernel::What;
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -87,10 +89,10 @@ fn starts_nothing(case: &Case<'_>, index: usize) -> bool {
 /// Whether an event has the subject. A sentence may name several values, of which only the first is followed.
 fn has_subject(case: &Case<'_>, index: usize) -> bool {
     let (event, watched) = (&case.run.events[index], &case.watched[index]);
-    let facts = event.effects.iter().filter_map(|effect| match &effect.deed {
-        Deed::Fact { text, .. } => Some(&**text),
-        _ => None,
-    });
-    let mut texts = facts.chain([&*event.text]).chain(watched.timer_name());
-    watched.about == About::Subject || case.subject.is_guessed() && texts.any(|text| case.subject.is_in(text))
+    let subject = case.subject;
+    let mut fields = watched.facts.iter().flat_map(|fact| &fact.fields);
+    let mut texts = [&*event.text].into_iter().chain(watched.timer_name());
+    let is_in_field = |(name, value): &(Name, Value)| leaves(value).iter().any(|it| subject.is_in_field(name, it));
+    watched.about == About::Subject
+        || subject.is_guessed() && (fields.any(is_in_field) || texts.any(|text| subject.is_in(text)))
 }

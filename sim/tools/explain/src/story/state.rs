@@ -32,13 +32,18 @@ impl Change {
         field
     }
 
+    /// The field of the actor that it lies in.
+    pub fn top_field(&self) -> &str {
+        self.path.split(['.', '[']).next().unwrap_or_default()
+    }
+
     /// The change in words; `show` formats a value.
     pub fn words(&self, show: impl Fn(&str) -> String) -> String {
         let path = if self.path.is_empty() { "state".to_owned() } else { show(&self.path) };
         match (self.before.as_deref().map(&show), self.after.as_deref().map(&show)) {
             (Some(before), Some(after)) => format!("{path}: {before} -> {after}"),
-            (None, Some(after)) if path.ends_with(']') => format!("{path}: none -> {after}"),
-            (Some(before), None) if path.ends_with(']') => format!("{path}: {before} -> none"),
+            (None, Some(after)) if self.path.ends_with(']') => format!("{path}: none -> {after}"),
+            (Some(before), None) if self.path.ends_with(']') => format!("{path}: {before} -> none"),
             (None, Some(after)) => format!("{path} gains {after}"),
             (before, None) => format!("{path} loses {}", before.unwrap_or_default()),
         }
@@ -167,12 +172,12 @@ fn is_bytes(items: &[&str]) -> bool {
 mod tests {
     use super::*;
 
-    fn told(before: &str, after: &str) -> Vec<String> {
+    fn lines(before: &str, after: &str) -> Vec<String> {
         changes(before, after).iter().map(|change| change.words(str::to_owned)).collect()
     }
 
     #[test]
-    fn entries_are_told_by_their_keys() {
+    fn entries_are_named_by_their_keys() {
         let before = "A { map: {1: B { n: 1 }, 2: B { n: 2 }}, set: {7}, role: Idle, due: Some(Time(3)) }";
         let after = "A { map: {2: B { n: 5 }, 3: B { n: 3 }}, set: {8}, role: Busy(1), due: Some(Time(4)) }";
         let expected = [
@@ -184,22 +189,22 @@ mod tests {
             "role: Idle -> Busy(1)",
             "due: Time(3) -> Time(4)",
         ];
-        assert_eq!(told(before, after), expected);
+        assert_eq!(lines(before, after), expected);
         assert_eq!(changes(before, after)[0].field(), "map.n");
     }
 
     #[test]
     fn a_queue_that_moves_on_has_two_changes() {
-        assert_eq!(told("A { q: [1, 2, 3] }", "A { q: [2, 3, 4] }"), ["q gains 4", "q loses 1"]);
-        assert_eq!(told("A { q: [1, 2, 3] }", "A { q: [1, 9, 3] }"), ["q[1]: 2 -> 9"]);
-        assert_eq!(told("A { q: [5] }", "A { q: [5, 5] }"), ["q gains 5"]);
+        assert_eq!(lines("A { q: [1, 2, 3] }", "A { q: [2, 3, 4] }"), ["q gains 4", "q loses 1"]);
+        assert_eq!(lines("A { q: [1, 2, 3] }", "A { q: [1, 9, 3] }"), ["q[1]: 2 -> 9"]);
+        assert_eq!(lines("A { q: [5] }", "A { q: [5, 5] }"), ["q gains 5"]);
     }
 
     #[test]
     fn entries_whose_keys_look_the_same_are_not_mixed_up() {
         let after = "A { map: {1 bytes: 7, 2 bytes: 4, 2 bytes: 2, 3 bytes: 8} }";
         let expected = ["map gains 1 bytes: 7", "map gains 3 bytes: 8"];
-        assert_eq!(told("A { map: {2 bytes: 4, 2 bytes: 2} }", after), expected);
+        assert_eq!(lines("A { map: {2 bytes: 4, 2 bytes: 2} }", after), expected);
     }
 
     #[test]

@@ -2,10 +2,13 @@
 
 use super::case::Case;
 use super::program;
+use super::state::Change;
+use super::subject::Subject;
 use super::words::{self, Action, Topic, Weight};
 use crate::model::Event;
 use kernel::{Origin, Target, What};
 use scenario::places::{Place, Symbols};
+use serde::Serialize;
 use std::collections::BTreeSet;
 
 /// An event that a reader may want to see.
@@ -18,7 +21,7 @@ pub(super) struct Step {
     /// The process; empty for a fault.
     pub who: String,
     pub what: String,
-    pub changes: Vec<String>,
+    pub changes: Vec<ChangeText>,
     pub actions: Vec<Action>,
     /// The line of its handler, or of the call that tells most about a program.
     pub place: Option<Place>,
@@ -26,6 +29,24 @@ pub(super) struct Step {
     pub places: Vec<Option<Place>>,
     pub is_program: bool,
     pub is_evidence: bool,
+}
+
+/// A change of state in words.
+#[derive(Clone, Debug, Serialize)]
+#[serde(transparent)]
+pub(super) struct ChangeText {
+    pub text: String,
+    #[serde(skip)]
+    pub has_subject: bool,
+}
+
+impl ChangeText {
+    fn new(case: &Case<'_>, change: &Change) -> ChangeText {
+        let text = words::change(case.run, change);
+        let mut values = change.before.iter().chain(&change.after);
+        let has_subject = case.subject.is_in(&text) || values.any(|it| case.subject.is_in_field(&change.path, it));
+        ChangeText { text, has_subject }
+    }
 }
 
 impl Step {
@@ -65,15 +86,17 @@ impl Step {
             actions.push(Action::plain("nothing".to_owned()));
         }
         // A line of an interpreter says nothing about its script, and its source is rarely on this machine.
-        let is_telling = |place: &Place| !case.is_application || !place.around(0).is_empty();
+        let is_useful = |place: &Place| !case.is_application || !place.around(0).is_empty();
         let places: Vec<_> =
-            actions.iter().map(|action| symbols.of(&action.origin).into_iter().find(is_telling)).collect();
+            actions.iter().map(|action| symbols.of(&action.origin).into_iter().find(is_useful)).collect();
         let place = match watched.handler {
             Some(handler) => handler_line(it, handler, symbols),
-            None => telling_line(&actions, &places),
+            None => key_line(&actions, &places),
         };
         let who = if it.what == What::Strike { "" } else { words::name(run, it.process) }.to_owned();
-        let changes = words::changes(run, watched);
+        let changes = watched.changes.iter().map(|change| ChangeText::new(case, change)).collect();
+        // The screen cuts and escapes these.
+        run.mask.apply(actions.iter_mut().map(|action| &mut action.text).chain([&mut what]));
         Step {
             event,
             rank,
@@ -90,7 +113,12 @@ impl Step {
 
     /// All that it says.
     pub fn texts(&self) -> impl Iterator<Item = &String> {
-        self.changes.iter().chain([&self.what]).chain(self.actions.iter().map(|action| &action.text))
+        let changes = self.changes.iter().map(|change| &change.text);
+        changes.chain([&self.what]).chain(self.actions.iter().map(|action| &action.text))
+    }
+
+    pub fn has_subject(&self, subject: &Subject) -> bool {
+        self.changes.iter().any(|change| change.has_subject) || self.texts().any(|text| subject.is_in(text))
     }
 }
 
@@ -108,7 +136,7 @@ fn handler_line(event: &Event, handler: usize, symbols: &mut Symbols) -> Option<
 }
 
 /// The line of the first action that went wrong, or else of the first suspect one. A fact only says where a harness reports.
-fn telling_line(actions: &[Action], places: &[Option<Place>]) -> Option<Place> {
+fn key_line(actions: &[Action], places: &[Option<Place>]) -> Option<Place> {
     let known = actions.iter().zip(places).filter(|(_, place)| place.is_some());
     let best = known.rev().max_by_key(|(action, _)| (action.topic != Topic::Fact, action.is_trouble, action.weight));
     best.and_then(|(_, place)| place.clone())

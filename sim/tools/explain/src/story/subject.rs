@@ -2,10 +2,9 @@
 //!
 //! An oracle names them as a value. A user's oracle need not: then they are the words of its sentence that have a digit.
 
-use crate::model::{Deed, Run};
+use crate::model::{Deed, Run, field_values, leaves};
 use contract::Fact;
 use scenario::engine::Engine;
-use scenario::legible;
 
 /// A shorter value counts only after its name, as in `job 0`.
 const UNIQUE_CHARS: usize = 3;
@@ -80,11 +79,14 @@ impl Subject {
     fn asserted_operation(&self, run: &Run) -> Option<usize> {
         let until = run.verdict.evidence().last().copied().unwrap_or(u64::MAX);
         let is_assertion = run.verdict.oracle() == Some(oracles::assertions().name);
-        let last_sender = |is_wanted: &dyn Fn(&str) -> bool| {
-            let sends = |deed: &Deed| matches!(deed, Deed::Fact { kind, text } if kind == SENT && is_wanted(text));
+        let last_sender = |must_name_it: bool| {
+            let sends = |deed: &Deed| {
+                matches!(deed, Deed::Fact { kind, fields, .. }
+                    if kind == SENT && (!must_name_it || field_values(fields).any(|value| self.is_in(value))))
+            };
             run.events.iter().rposition(|it| it.number <= until && it.effects.iter().any(|effect| sends(&effect.deed)))
         };
-        is_assertion.then(|| last_sender(&|text| self.is_in(text)).or_else(|| last_sender(&|_| true)))?
+        is_assertion.then(|| last_sender(true).or_else(|| last_sender(false)))?
     }
 
     /// Takes the id of an assertion's operation from the facts of the event that began it.
@@ -129,7 +131,7 @@ impl Subject {
     /// What a sentence calls the subject: `7001002`, or `job 1`.
     pub fn title(&self) -> Option<String> {
         let (field, value) = self.first()?;
-        Some(if value.len() >= UNIQUE_CHARS { legible::short(value) } else { format!("{field} {value}") })
+        Some(if value.len() >= UNIQUE_CHARS { value.to_owned() } else { format!("{field} {value}") })
     }
 
     pub fn aliases(&self) -> impl Iterator<Item = &str> {
@@ -138,6 +140,11 @@ impl Subject {
 
     pub fn is_in(&self, text: impl AsRef<[u8]>) -> bool {
         self.positions(text.as_ref()).next().is_some()
+    }
+
+    /// Whether it is in the value of a field or collection with this name.
+    pub fn is_in_field(&self, name: &str, value: &str) -> bool {
+        self.is_in(format!("{name} {value}"))
     }
 
     /// The position after each occurrence.
@@ -184,21 +191,10 @@ impl Value {
     }
 }
 
-/// The numbers and texts in a fact's value.
-pub(super) fn leaves(value: &contract::Value) -> Vec<String> {
-    match value {
-        contract::Value::Flag(_) => Vec::new(),
-        contract::Value::Negative(_) | contract::Value::Number(_) => vec![value.to_string()],
-        contract::Value::Text(text) => Vec::from_iter((!text.is_empty()).then(|| text.clone())),
-        contract::Value::List(values) => values.iter().flat_map(leaves).collect(),
-    }
-}
-
-/// Recognises `job 0`, `job: 0`, `Job(0)`, `jobs[0]`, `/jobs/0`, `job_id=0` and `jobs gains 0`.
+/// Recognises `job 0`, `job: 0`, `Job(0)`, `jobs[0]`, `/jobs/0` and `job_id=0`.
 fn ends_with_name(before: &[u8], name: &str) -> bool {
     let near = String::from_utf8_lossy(&before[before.len().saturating_sub(name.len() + 12)..]).to_lowercase();
     let near = near.trim_end_matches([' ', ':', '=', '(', '[', '"', '/']);
-    let near = near.trim_suffix(" gains").trim_suffix(" loses");
     let is_whole = |start: &str| name.len() >= UNIQUE_CHARS || !start.ends_with(char::is_alphabetic);
     let starts = ["", "s", "_id", "id"].map(|end| near.strip_suffix(end).and_then(|word| word.strip_suffix(name)));
     !name.is_empty() && starts.into_iter().flatten().any(is_whole)
@@ -217,6 +213,7 @@ mod tests {
         for text in ["11003", "0.1003", "term: 7", "job 70", "shop-0 at 2.5s"] {
             assert!(!subject.is_in(text), "{text}");
         }
+        assert!(subject.is_in_field("queue.jobs", "7") && !subject.is_in_field("terms", "7"));
         let long = format!("{0} 1003 {0}", "é".repeat(90));
         assert!(subject.excerpt(&long, 40).contains(" 1003 "));
         assert!((12..200).all(|width| subject.excerpt(&long, width).chars().count() <= width));

@@ -7,7 +7,7 @@ use super::watch;
 use super::watched::Watched;
 use super::words;
 use crate::course::Course;
-use crate::debug_text::Compound;
+use crate::debug_text::{Compound, entry};
 use crate::model::{Deed, Run};
 use crate::record;
 use contract::Time;
@@ -38,6 +38,9 @@ struct Entry {
     /// For a timer, the event that set it.
     set_by: Option<u64>,
     changes: Vec<String>,
+    /// The top-level field of each change of state. The timers that were set come after those, and have none.
+    #[serde(default)]
+    changed_fields: Vec<String>,
     effects: Vec<String>,
     /// The messages among the effects, where they have arrived or were lost.
     contents: Vec<Option<Content>>,
@@ -69,7 +72,7 @@ impl Transcript {
         for (event, watched) in run.events.iter().zip(watched) {
             let state = watched.state.as_deref().filter(|_| seen.insert(event.process));
             let items = state.and_then(Compound::of).map_or_default(|state| state.items);
-            fields.extend(items.into_iter().map(|item| top_field(item).to_owned()));
+            fields.extend(items.into_iter().filter_map(entry).map(|(field, _)| field.to_owned()));
         }
         let events = (0..watched.len()).map(|index| Entry::new(run, index, watched)).collect();
         Transcript { copied_at: copied_at.map(|at| at.0), first_watched, fields, events }
@@ -96,10 +99,6 @@ impl Transcript {
     }
 }
 
-fn top_field(path: &str) -> &str {
-    path.split(['.', '[', ':', ' ']).next().unwrap_or_default()
-}
-
 impl Entry {
     fn new(run: &Run, index: usize, all: &[Watched]) -> Entry {
         let watched = &all[index];
@@ -112,7 +111,7 @@ impl Entry {
                 digest: (end.what == What::Deliver).then_some(end.digest),
             })
         };
-        let mut changes = words::changes(run, watched);
+        let mut changes = Vec::from_iter(watched.changes.iter().map(|change| words::change(run, change)));
         changes.extend(watched.timers_set.iter().map(|timer| format!("sets the timer {}", timer.key)));
         Entry {
             number: event.number,
@@ -122,6 +121,7 @@ impl Entry {
             what: words::what(run, event, watched),
             set_by: event.cause.filter(|_| event.what == What::Timer).map(|cause| run.events[cause].number),
             changes,
+            changed_fields: watched.changes.iter().map(|change| change.top_field().to_owned()).collect(),
             effects: event.effects.iter().map(|effect| effect.deed.words(run)).collect(),
             contents: event.effects.iter().map(|effect| content(&effect.deed)).collect(),
         }
@@ -142,11 +142,12 @@ impl Entry {
             let event = earlier.set_by.unwrap_or(self.number);
             return Some(Divergence { event, ..self.divergence(&self.sentence(), &other.sentence()) });
         }
-        let only = |one: &[String], two: &[String]| {
-            let own = one.iter().filter(|it| !two.contains(it) && !unshared.contains(top_field(it)));
-            own.cloned().collect::<Vec<_>>().join("; ")
+        let only = |one: &Entry, two: &Entry| {
+            let is_shared = |nth| one.changed_fields.get(nth).is_none_or(|field: &String| !unshared.contains(&**field));
+            let own = one.changes.iter().enumerate().filter(|(nth, it)| !two.changes.contains(it) && is_shared(*nth));
+            Vec::from_iter(own.map(|(_, change)| &**change)).join("; ")
         };
-        let sides = [only(&self.changes, &other.changes), only(&other.changes, &self.changes)];
+        let sides = [only(self, other), only(other, self)];
         if sides.iter().any(|side| !side.is_empty()) {
             let [failing, other] = sides.each_ref().map(|side| if side.is_empty() { "no such change" } else { side });
             return Some(self.divergence(failing, other));

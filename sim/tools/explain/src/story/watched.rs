@@ -2,7 +2,6 @@
 
 use super::state::Change;
 use super::subject::Subject;
-use crate::changes::shortened;
 use crate::model::{Event, Run, TEXT_MAX};
 use contract::machine::Notice;
 use contract::plan::Plan;
@@ -10,7 +9,6 @@ use contract::report::{PacketKind, ProcessEvent, Style, TAG, TcpSegment, TimerVi
 use contract::{Fact, Payload};
 use kernel::{Discarded, DiskCall, FaultKind, Note, What};
 use scenario::application::traceback::is_warning;
-use scenario::legible;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
@@ -149,7 +147,7 @@ pub(super) fn add_notes(all: &mut [Watched], run: &Run, plan: &Plan, subject: &m
             Note::Message { payload, .. } => {
                 watched.packet = own.and_then(|own| own.packet_kind(&*payload));
                 watched.arrived = own.and_then(|own| own.tcp_segment(&*payload));
-                watched.message = message_text(&*payload);
+                watched.message = message_text(&*payload, run);
             }
             Note::SentPayload(payload) => {
                 watched.segments.extend(own.and_then(|own| Some((effects - 1, own.tcp_segment(&*payload)?))));
@@ -190,13 +188,13 @@ pub(super) fn add_notes(all: &mut [Watched], run: &Run, plan: &Plan, subject: &m
 }
 
 /// A long message is cut and not rewritten. Transcripts are compared with those of other commits, which do the same.
-fn message_text(payload: &dyn Payload) -> String {
-    let text = legible::short(&Style::Story.format(payload));
-    let is_long = legible::short(&format!("{payload:?}")).chars().count() > TEXT_MAX;
-    if is_long { shortened(&text.replace(TAG, ""), TEXT_MAX) } else { text }
+fn message_text(payload: &dyn Payload, run: &Run) -> String {
+    let text = Style::Story.format(payload);
+    let is_long = format!("{payload:?}").chars().count() > TEXT_MAX;
+    if is_long { run.quote(text.replace(TAG, ""), TEXT_MAX) } else { text }
 }
 
-/// Finds the calls whose changes the latest event has discarded. They are told at the first crash that the power loss
+/// Finds the calls whose changes the latest event has discarded. They are shown at the first crash that the power loss
 /// caused, or at the fault itself if no process was up.
 fn attribute(all: &mut [Watched], run: &Run, node: usize, discarded: &[Discarded]) {
     let now = run.events[all.len() - 1].at;
@@ -206,7 +204,7 @@ fn attribute(all: &mut [Watched], run: &Run, node: usize, discarded: &[Discarded
         event.met.iter().chain(&event.window).any(|it| run.windows[*it].fault() == Some(FaultKind::PowerLoss))
     };
     let candidates = on_node.clone().take_while(|(_, event)| event.at == now).filter(|(_, event)| is_power_loss(event));
-    let Some((told_at, _)) = candidates.min_by_key(|(index, event)| (event.what != What::Crash, *index)) else {
+    let Some((shown_at, _)) = candidates.min_by_key(|(index, event)| (event.what != What::Crash, *index)) else {
         return;
     };
     let mut open: BTreeMap<u64, Discarded> = discarded.iter().map(|change| (change.order, *change)).collect();
@@ -219,13 +217,13 @@ fn attribute(all: &mut [Watched], run: &Run, node: usize, discarded: &[Discarded
             lost.extend(own.last().map(|(_, change)| LostCall { event: index, effect, call: call.clone(), change }));
         }
     }
-    all[told_at].lost.extend(lost);
+    all[shown_at].lost.extend(lost);
 }
 
 /// A run that was not shrunk has many preemptions, which would crowd out all else.
 pub(super) fn drop_routine_preemptions(all: &mut [Watched]) {
-    const TOLD_MAX: usize = 4;
-    if all.iter().filter(|watched| watched.is_preempted()).count() > TOLD_MAX {
+    const SHOWN_MAX: usize = 4;
+    if all.iter().filter(|watched| watched.is_preempted()).count() > SHOWN_MAX {
         for watched in all {
             watched.inner.retain(|(_, event)| !matches!(event, ProcessEvent::Preempted(_)));
         }

@@ -2,12 +2,13 @@
 
 use super::case::{Case, WatchedEffect};
 use super::program;
+use super::state::Change;
 use super::watched::{LostCall, PacketText, Stored, Watched};
 use crate::changes::shortened;
 use crate::debug_text::{readable, without_main};
 use crate::difference::{phrase, rounded};
 use crate::faults;
-use crate::model::{Deed, Event, Run};
+use crate::model::{Deed, Effect, Event, Run};
 use contract::report::ProcessEvent;
 use kernel::{CallWords, DiskCall, Exposure, Operation, Origin, Target, What, describe_notice};
 use serde::Serialize;
@@ -115,8 +116,8 @@ pub(super) fn content(run: &Run, event: &Event, watched: &Watched) -> String {
     }
 }
 
-pub(super) fn changes(run: &Run, watched: &Watched) -> Vec<String> {
-    watched.changes.iter().map(|change| change.words(|text| value(text, run))).collect()
+pub(super) fn change(run: &Run, change: &Change) -> String {
+    change.words(|text| value(text, run))
 }
 
 /// What an actor's handler did, in order.
@@ -164,8 +165,8 @@ pub(super) fn losses(case: &Case<'_>, crash: usize, suspects: &BTreeSet<&Target>
     let mut actions = Vec::new();
     let mut kinds = BTreeSet::new();
     for LostCall { event, effect, call, change } in &case.watched[crash].lost {
-        let is_telling = suspects.contains(&call.target) && kinds.insert((call.operation.name(), &call.target));
-        let weight = if is_telling { Weight::Suspect } else { Weight::Routine };
+        let is_key = suspects.contains(&call.target) && kinds.insert((call.operation.name(), &call.target));
+        let weight = if is_key { Weight::Suspect } else { Weight::Routine };
         let why = match change.exposure {
             Exposure::NotSynced => "not synced",
             Exposure::SyncFailed => "dropped by a failed sync",
@@ -199,25 +200,33 @@ fn call_words(case: &Case<'_>, event: usize, call: &DiskCall, stored: Option<&St
     CallWords { path: String::new(), detail: format!("{} to {log}{part}", texts.join(", ")), ..words }
 }
 
-/// An effect in words. A send stands for `packets` consecutive ones.
+/// An effect as an action of a step. A send stands for `packets` consecutive ones.
 pub(super) fn action(case: &Case<'_>, event: usize, it: WatchedEffect<'_>, packets: usize) -> Action {
-    let run = case.run;
     let effect = it.effect;
-    let mut is_trouble = effect.error().is_some() || effect.missing() > 0;
-    let text = match &effect.deed {
+    let text = effect_text(case, event, it, packets);
+    let text = if effect.taken_back { format!("{CUT_OFF}{text}") } else { text };
+    let is_trouble = effect.error().is_some() || effect.missing() > 0 || effect.taken_back || is_lost(case.run, effect);
+    let topic = if matches!(effect.deed, Deed::Fact { .. }) { Topic::Fact } else { Topic::Other };
+    Action { is_trouble, origin: effect.origin.clone(), topic, ..Action::plain(text) }
+}
+
+/// An effect in words, whether or not a crash has undone it.
+pub(super) fn effect_text(case: &Case<'_>, event: usize, it: WatchedEffect<'_>, packets: usize) -> String {
+    let run = case.run;
+    let text = match &it.effect.deed {
         Deed::Send { to, kind, fate, .. } => {
             let message = it.said.map(|said| said.text.clone());
             let message = message.or_else(|| fate.map(|end| content(run, &run.events[end], &case.watched[end])));
-            is_trouble = fate.is_some_and(|end| run.events[end].what == What::Drop);
-            let lost = if is_trouble && !effect.taken_back { "lost: " } else { "" };
+            let lost = if is_lost(run, it.effect) && !it.effect.taken_back { "lost: " } else { "" };
             let count = if packets > 1 { format!("{packets} packets ") } else { String::new() };
             format!("{lost}sends {count}to {}: {}", name(run, *to), message.as_deref().unwrap_or(run.kinds[*kind]))
         }
         Deed::Disk(call) => call_words(case, event, call, it.stored).to_string(),
         Deed::Fact { text, .. } => format!("states {text}"),
     };
-    let text = with_subject(case, text, it.writes_subject && case.watched[event].is_program);
-    let text = if effect.taken_back { format!("{CUT_OFF}{text}") } else { text };
-    let topic = if matches!(effect.deed, Deed::Fact { .. }) { Topic::Fact } else { Topic::Other };
-    Action { is_trouble: is_trouble || effect.taken_back, origin: effect.origin.clone(), topic, ..Action::plain(text) }
+    with_subject(case, text, it.writes_subject && case.watched[event].is_program)
+}
+
+fn is_lost(run: &Run, effect: &Effect) -> bool {
+    matches!(effect.deed, Deed::Send { fate: Some(end), .. } if run.events[end].what == What::Drop)
 }

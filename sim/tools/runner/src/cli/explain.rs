@@ -107,7 +107,7 @@ pub fn explain(session: &mut Session<'_, '_>, args: &ExplainArgs) -> Outcome {
     }
     if let Some(path) = &args.perfetto {
         let mut trace = perfetto::trace(&report.failing, &report.slice);
-        report.mask.apply_in(&mut trace);
+        report.failing.mask.apply_in(&mut trace);
         trace["otherData"]["replay"] = report.failing.verdict.replay().into();
         write(session, path, &trace.to_string())?;
     }
@@ -187,7 +187,7 @@ fn json(report: &Report, story: &Story) -> serde_json::Value {
     object["no_place"] = report.untraced.clone().into();
     object["faults_did"] = faults.iter().map(|fault| fault.did.clone()).collect();
     object["nearest_passing"] = passing.as_ref().map(|passing| passing.words.clone()).into();
-    report.mask.apply_in(&mut object);
+    report.failing.mask.apply_in(&mut object);
     object
 }
 

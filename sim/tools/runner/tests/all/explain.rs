@@ -186,11 +186,11 @@ fn where_two_runs_part_in_a_timer_the_next_difference_is_told_that_explains_some
     let mut there = here.clone();
     let timer = here.events.iter().position(|event| event.what == What::Timer).expect("the client waits");
     there.events[timer].at += 1;
-    let only_late = difference::telling(here, &there, slice).expect("they differ");
+    let only_late = difference::most_relevant(here, &there, slice).expect("they differ");
     assert!(only_late.here == Some(timer) && !only_late.later, "there is nothing else: {only_late:?}");
     let evidence = slice.evidence[0];
     there.events[evidence].effects.pop();
-    let found = difference::telling(here, &there, slice).expect("they differ");
+    let found = difference::most_relevant(here, &there, slice).expect("they differ");
     assert!(found.here == Some(evidence) && found.later && found.there_says.contains("nothing more"), "{found:?}");
 }
 

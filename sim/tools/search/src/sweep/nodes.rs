@@ -36,7 +36,7 @@ pub(super) fn write(folder: &Path, scenario: &Scenario, ended: &mut Ended) -> io
         for (path, len, _) in world.files(id).into_iter().filter(|(path, ..)| !path.starts_with("/.stormproof-")) {
             // One name that this machine cannot store must not cost the report.
             if let Err(error) = copy(world, id, &path, len, &home.join("disk"), &given) {
-                log += &format!("# {path:?} is missing from disk/: {error}\n");
+                log += &format!("# {:?} is missing from disk/: {error}\n", given.mask.applied_to(path));
             }
         }
         fs::write(home.join("output.log"), given.mask.applied_to(log))?;
