@@ -13,7 +13,7 @@ use kernel::draw::{StreamFor, stream};
 use rand_core::Rng;
 use runner::{Exit, Registry, Scenario};
 use scenario::Verdict;
-use scenario::run::Keep;
+use scenario::run::{Keep, conclude};
 use serde::{Deserialize, Serialize};
 use std::path::Path;
 use std::sync::atomic::{AtomicU32, Ordering::Relaxed};
@@ -119,7 +119,9 @@ fn verdicts(scenarios: &[Scenario], registry: &Registry, order: &[usize]) -> Vec
     let one = |&number: &usize| {
         let (which, seed) = (number % scenarios.len(), (number / scenarios.len()) as u64);
         let drawn = scenarios[which].draw(seed, Keep::LITTLE.trace, false).expect("the plan can be built");
-        let mut finished = scenarios[which].run_with_details(registry, &drawn);
+        let mut engine = scenarios[which].checked_engine(registry, &drawn);
+        engine.world_mut().keep_details();
+        let mut finished = scenarios[which].finish(seed, conclude(engine).ended());
         (number, Outcome { verdict: finished.verdict, details: finished.world.take_details().digest })
     };
     order.iter().map(one).collect()

@@ -36,7 +36,7 @@ pub mod tracer;
 pub use causes::{Near, Slice};
 pub use debug_text::{Bracket, Compound, PRETTY_DEPTH_MAX, entry, fuzz_debug_text};
 pub use locate::Spot;
-pub use locate::tracee::{Tracee, Twin};
+pub use locate::tracee::Tracee;
 pub use model::Run;
 pub use report::{Passing, Report};
 pub use sites::Site;

@@ -81,13 +81,6 @@ impl Scenario {
         self.finish(drawn.seed, conclude(self.checked_engine(registry, drawn)).ended())
     }
 
-    /// Like [`Scenario::run_drawn`], for a run that is compared with another: see [`World::keep_details`].
-    pub fn run_with_details(&self, registry: &Registry, drawn: &Drawn) -> Finished {
-        let mut engine = self.checked_engine(registry, drawn);
-        engine.world_mut().keep_details();
-        self.finish(drawn.seed, conclude(engine).ended())
-    }
-
     /// A run that is about to start. It has no liveness checks.
     pub fn engine(&self, drawn: &Drawn, registry: &Registry) -> Engine {
         let sized = self.sized(drawn.seed).into_owned();

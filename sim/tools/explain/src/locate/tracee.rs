@@ -24,10 +24,8 @@ const LIVENESS_MIN: Duration = Duration::from_secs(60);
 /// For each changed file, by its absolute path, the lines that are new. An empty range is where lines were removed.
 pub type Changes = BTreeMap<PathBuf, Vec<std::ops::Range<u32>>>;
 
-pub use Twin as Tracee;
-
-/// How to start a tracee. The type is also exported as `Tracee`.
-pub struct Twin {
+/// How to start a tracee.
+pub struct Tracee {
     program: PathBuf,
     arguments: Vec<String>,
     environment: Option<(&'static str, String)>,
