@@ -117,7 +117,7 @@ impl Service for Mesh {
             intake,
             watchdog: Watchdog::default(),
             unwritten: VecDeque::new(),
-            sightings: if config.audits > 0 { Sightings::for_audit() } else { Sightings::default() },
+            sightings: Sightings::new(first, config.audits > 0),
         };
         for (number, entry) in (first..).zip(entries) {
             match &entry {
@@ -248,7 +248,7 @@ impl Mesh {
             (What::Identity, Origin::Dated(time)) => Kind::Identity { time },
             _ => return,
         };
-        let unaudited_max = limit!(ctx, sightings::UNAUDITED_MAX, 16);
+        let unaudited_max = sightings::unaudited_max(ctx);
         self.sightings.add(Event { number, server, seq, did, kind }, self.config.sightings, unaudited_max);
     }
 

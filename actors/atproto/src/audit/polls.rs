@@ -69,7 +69,8 @@ impl Audit {
 
     fn take_base(&mut self, server: &str, base: Base, ctx: &mut Ctx<'_, Self>) {
         if base.seq > 0 {
-            ctx.mark(mark!("audit.base", server = server.to_owned(), seq = base.seq, gap = self.state.cursors.gaps));
+            let (Base { seq, position }, gap) = (base, self.state.cursors.gaps);
+            ctx.mark(mark!("audit.base", server = server.to_owned(), seq = seq, gap = gap, position = position));
             self.apply(Change::Based { server: server.to_owned(), base });
         } else if !self.asks_by_account {
             // Our own relay also says 0 while the server is silent, so it is asked again.

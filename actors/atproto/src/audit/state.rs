@@ -9,6 +9,7 @@ use super::introduction::RelayName;
 use super::limits::{DOUBTS_MAX, Limits};
 use super::recent::{Recent, Span, Unmatched};
 use super::report::{Judged, Report, Verdict};
+use contract::mark;
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::RangeBounds;
@@ -220,6 +221,12 @@ impl State {
         };
         self.on_arrival(id, position);
         self.close(id, Verdict::ArrivedLater, event.at_us)
+    }
+
+    /// The fact that an unmatched event has had to make room, which has moved the horizon.
+    pub(super) fn forgotten(&self) -> contract::Fact {
+        let (Cursors { horizon, gaps, .. }, kept) = (self.cursors, self.recent.unmatched.len());
+        mark!("audit.forgotten", position = horizon, gap = gaps, kept = kept, limit = self.limits.unmatched_max)
     }
 
     fn span(&self, name: Name) -> Option<Span> {

@@ -35,8 +35,6 @@ pub(super) struct RelayStream {
     heard: Option<Time>,
     /// How long the stream has been alive in all. Events become overdue by this clock.
     pub alive: Duration,
-    /// Whether an unmatched event has had to make room since the start.
-    has_forgotten: bool,
     /// Whether the audit has yet to learn, after a gap, how far ahead the relay is.
     needs_head: bool,
     /// Until this time, another relay may report its progress from before the end of the last gap, which is too low for a base.
@@ -194,8 +192,8 @@ impl Audit {
                 let is_commit = matches!(frame, Frame::Commit(_));
                 let horizon = self.state.cursors.horizon;
                 self.apply(Change::Relayed { seq, name, is_commit, at_us: wall_us(ctx) });
-                if self.state.cursors.horizon > horizon && !std::mem::replace(&mut self.stream.has_forgotten, true) {
-                    ctx.mark(mark!("audit.forgetting"));
+                if self.state.cursors.horizon > horizon {
+                    ctx.mark(self.state.forgotten());
                 }
             }
             // A frame that consumers cannot read does not count as passed on.

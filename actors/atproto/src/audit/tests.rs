@@ -329,7 +329,7 @@ fn forgetting_old_arrivals_causes_neither_an_accusation_nor_a_miss() {
         world.relay_status(&format!("did:web:{stranger}.test"), None, TIME);
         world.run(u32::from(stranger % 5 == 0));
     }
-    assert_eq!(world.host.count("audit.forgetting"), 1);
+    assert!(world.host.count("audit.forgotten") > UNMATCHED_MAX);
     world.sightings.push(delayed);
     world.drop_commit(WEB);
     assert_eq!(world.missing(), "1 hidden, 1 unverifiable");

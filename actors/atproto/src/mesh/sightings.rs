@@ -12,7 +12,7 @@ const PAGE: usize = 100;
 /// At least this many events other than commits are kept, however few commits the settings ask for.
 const OTHERS_MIN: usize = 10_000;
 /// Up to this many commits are kept beyond the setting while the audit has not read them.
-pub(super) const UNAUDITED_MAX: usize = 100_000;
+const UNAUDITED_MAX: usize = 100_000;
 
 #[derive(Clone, Debug, Default)]
 pub(super) struct Sightings {
@@ -21,7 +21,7 @@ pub(super) struct Sightings {
     commits: usize,
     /// The last sighting that the audit is known to have stored; `None` if the cluster has no audit.
     audited: Option<u64>,
-    /// The last sighting that was dropped since the start.
+    /// The last entry of the log that was dropped.
     forgotten: u64,
     /// The readers that wait, each with its last sighting. The key is the id of the request, so a repeat replaces it.
     waiting: BTreeMap<u64, (Reader, u64)>,
@@ -34,8 +34,9 @@ pub(super) enum Reader {
 }
 
 impl Sightings {
-    pub(super) fn for_audit() -> Sightings {
-        Sightings { audited: Some(0), ..Sightings::default() }
+    /// The log begins with the entry `first`.
+    pub(super) fn new(first: u64, has_audit: bool) -> Sightings {
+        Sightings { audited: has_audit.then_some(0), forgotten: first.saturating_sub(1), ..Sightings::default() }
     }
 
     /// The number of the oldest sighting that is kept.
@@ -64,12 +65,19 @@ impl Sightings {
             return request.call.reply(Followed::Diverged { last }, ctx);
         }
         let after = request.question.after;
-        // A delayed copy of an old request shows no loss.
-        if after > 0 && after < self.forgotten && self.audited <= Some(after) {
-            ctx.mark(mark!("mesh.sightings_lost", count = self.forgotten - after, limit = "sightings"));
-        }
         self.audited = self.audited.max(Some(after));
         self.serve(Reader::Events(request.call), after, ctx);
+    }
+
+    /// Reports the sightings that a reader of all events will never get.
+    fn report_loss<S: Service>(&self, after: u64, ctx: &mut Ctx<'_, S>) {
+        // A delayed copy of an old request shows no loss.
+        if after >= self.forgotten || self.audited > Some(after) {
+            return;
+        }
+        let fact = mark!("mesh.sightings_lost", count = self.forgotten - after, limit = "sightings");
+        let capacity = unaudited_max(ctx);
+        ctx.mark(fact.with("first", after + 1).with("last", self.forgotten).with("capacity", capacity));
     }
 
     fn has_lost(&self, FollowEvents { after, name }: FollowEvents, last: u64) -> bool {
@@ -95,6 +103,7 @@ impl Sightings {
                 call.reply(fitting(new.filter_map(Event::sighting).take(count), bytes_max), ctx);
             }
             Reader::Events(call) if new.len() > 0 => {
+                self.report_loss(after, ctx);
                 call.reply(Followed::Events(fitting(new.take(count).cloned(), bytes_max)), ctx);
             }
             _ => _ = self.waiting.insert(id, (reader, after)),
@@ -107,6 +116,10 @@ impl Sightings {
             self.serve(reader, after, ctx);
         }
     }
+}
+
+pub(super) fn unaudited_max<S: Service>(ctx: &mut Ctx<'_, S>) -> usize {
+    limit!(ctx, UNAUDITED_MAX, 16)
 }
 
 #[cfg(test)]

@@ -4,7 +4,7 @@ use component::oracle;
 use component::oracle::OracleKind;
 
 pub(crate) mod accounts;
-pub mod audits;
+mod audits;
 mod first_contact;
 pub(crate) mod replays;
 pub(crate) mod repositories;
@@ -16,7 +16,7 @@ mod tests;
 pub fn oracles() -> Vec<OracleKind> {
     vec![
         oracle::<first_contact::SinceFirstContact>(),
-        oracle::<audits::StrictAudits>(),
+        oracle::<audits::Audits>(),
         oracle::<replays::Replays>(),
         oracle::<accounts::Accounts>(),
         oracle::<repositories::Repositories>(),

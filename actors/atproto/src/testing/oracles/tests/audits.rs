@@ -1,6 +1,6 @@
 //! Histories of audits.
 
-use crate::testing::oracles::audits::{Audits, StrictAudits};
+use crate::testing::oracles::audits::Audits;
 use component::oracle;
 use component::trial::check;
 
@@ -9,7 +9,7 @@ fn after_a_sighting(story: &str) {
         directory directory.key did=anna key=k1 server=https://pds-0.test seq=1
         mesh mesh.seen number=1 did=anna rev=r1 commit=11
     ";
-    check(oracle::<StrictAudits>(), &format!("{start}{story}"));
+    check(oracle::<Audits>(), &format!("{start}{story}"));
 }
 
 #[test]
@@ -165,16 +165,6 @@ fn only_a_commit_that_the_relay_has_missed_needs_no_verdict() {
     }
 }
 
-#[test]
-fn an_oracle_that_hears_of_no_skips_excuses_none() {
-    let story = "
-        mesh mesh.seen number=1 did=anna rev=r1 commit=11
-        audit audit.verdict commit=11 verdict=unverifiable after_us=5
-        relay relay.hidden did=anna commit=11
-        finish      <- M3";
-    check(oracle::<Audits>(), story);
-}
-
 /// After `story`, the relay hides event 5 of its server, and the audit gives an excuse.
 fn excuse(story: &str, base: u64, why: &str, outcome: &str) {
     after_a_sighting(&format!(
@@ -183,7 +173,7 @@ fn excuse(story: &str, base: u64, why: &str, outcome: &str) {
         relay relay.sent seq=1 did=anna rev=r0 commit=10
         {story}
         relay relay.hidden did=anna commit=11
-        audit audit.base server=https://pds-0.test seq={base} gap=1
+        audit audit.base server=https://pds-0.test seq={base} gap=1 position=1
         audit audit.excuse commit=11 why={why} server=https://pds-0.test seq=5 gap=1
         audit audit.verdict commit=11 verdict=unverifiable after_us=5
         finish {outcome}"
@@ -195,7 +185,7 @@ fn a_gap_excuses_only_what_fell_into_it() {
     excuse("audit audit.gap", 5, "gap", "");
     excuse("audit audit.gap", 4, "gap", "<- M3");
     excuse("", 5, "gap", "<- M3");
-    excuse("audit audit.gap\naudit audit.base server=https://pds-0.test seq=4 gap=1", 5, "gap", "<- M3");
+    excuse("audit audit.gap\naudit audit.base server=https://pds-0.test seq=4 gap=1 position=1", 5, "gap", "<- M3");
 }
 
 #[test]
@@ -232,28 +222,43 @@ fn a_relay_that_hides_only_commits_is_not_accused_of_more() {
 }
 
 #[test]
-fn only_an_audit_whose_lowered_memory_has_overflowed_may_forget() {
-    let (lowered, forgetting) = ("audit system.lowered limit=UNMATCHED_MAX to=8", "audit audit.forgetting");
-    let excuse = "
-        relay relay.hidden did=anna commit=11
-        audit audit.excuse commit=11 why=gap server=https://pds-0.test seq=1 gap=0
-        audit audit.verdict commit=11 verdict=unverifiable after_us=5
-        finish";
-    after_a_sighting(&format!("{lowered}\n{forgetting}{excuse}"));
-    after_a_sighting(&format!("{lowered}{excuse}   <- M3"));
-    after_a_sighting(&format!("{forgetting}{excuse}   <- M3"));
+fn forgetting_excuses_only_what_came_before_the_next_base() {
+    let forgets = |kept: u64| format!("audit audit.forgotten position=3 gap=0 kept={kept} limit=8");
+    let base = |seq: u64, position: u64| {
+        format!("audit audit.base server=https://pds-0.test seq={seq} gap=0 position={position}")
+    };
+    for (story, outcome) in [
+        (vec![forgets(8), base(5, 11)], ""),
+        (vec![base(4, 2), forgets(8)], ""),
+        (vec![forgets(8), base(4, 11), base(5, 12)], "<- M3"),
+        (vec![base(4, 3), forgets(8)], "<- M3"),
+        (vec![forgets(7), base(5, 11)], "<- M3"),
+        (vec!["audit system.lowered limit=UNMATCHED_MAX to=8".to_owned(), base(5, 11)], "<- M3"),
+    ] {
+        after_a_sighting(&format!(
+            "{}
+            relay relay.hidden did=anna commit=11
+            audit audit.excuse commit=11 why=gap server=https://pds-0.test seq=5 gap=0
+            audit audit.verdict commit=11 verdict=unverifiable after_us=5
+            finish {outcome}",
+            story.join("\n")
+        ));
+    }
 }
 
 #[test]
-fn only_a_sighting_that_a_lowered_memory_cannot_keep_needs_no_verdict() {
-    let lowered = "mesh system.lowered limit=UNAUDITED_MAX to=16";
-    let later = |number| {
-        format!(
-            "mesh mesh.seen number={number} did=anna rev=r2 commit=12
-            audit audit.verdict commit=12 verdict=unverifiable after_us=5"
-        )
-    };
-    after_a_sighting(&format!("{lowered}\n{}\npending nothing", later(17)));
-    after_a_sighting(&format!("{lowered}\n{}\npending such as 11", later(16)));
-    after_a_sighting(&format!("{}\npending such as 11", later(17)));
+fn only_a_sighting_that_a_full_mesh_reports_as_lost_needs_no_verdict() {
+    for (report, pending) in [
+        ("mesh.sightings_lost first=1 last=1 capacity=1", "nothing"),
+        ("mesh.sightings_lost first=1 last=1 capacity=2", "such as 11"),
+        ("mesh.sightings_lost first=2 last=3 capacity=1", "such as 11"),
+        ("system.lowered limit=UNAUDITED_MAX to=1", "such as 11"),
+    ] {
+        after_a_sighting(&format!(
+            "mesh mesh.seen number=4 did=anna rev=r2 commit=12
+            audit audit.verdict commit=12 verdict=unverifiable after_us=5
+            mesh {report}
+            pending {pending}"
+        ));
+    }
 }
