@@ -4,6 +4,7 @@
 
 #![allow(clippy::disallowed_methods, clippy::disallowed_types, reason = "it reads real files, and asks git")]
 
+use ignore::gitignore::GitignoreBuilder;
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs::File;
 use std::io::Read;
@@ -21,8 +22,8 @@ const EXTENSIONS: [&str; 6] = ["aof", "db3", "duckdb", "rdb", "sqlite", "sqlite3
 /// SQLite and DuckDB add these to the name of a database.
 const COMPANIONS: [&str; 4] = ["-journal", "-shm", "-wal", ".wal"];
 const SQLITE_MAGIC: &[u8] = b"SQLite format 3\0";
-/// The entries that mark the folders of PostgreSQL, MySQL, MongoDB, etcd, and LevelDB or RocksDB.
-const FOLDER_MARKS: [&[&str]; 5] =
+/// The entries that identify the folders of PostgreSQL, MySQL, MongoDB, etcd, and LevelDB or RocksDB.
+const FOLDER_ENTRIES: [&[&str]; 5] =
     [&["PG_VERSION", "global"], &["ibdata1"], &["WiredTiger"], &["member/wal"], &["CURRENT", "LOCK"]];
 
 pub(crate) struct Leftovers {
@@ -62,7 +63,7 @@ impl Leftovers {
         let path = without_companion(&path);
         SERVER_FILES.contains(&path)
             || self.project.join(path).join("postmaster.opts").exists()
-            || ignores(&rules, path)
+            || ignores(&rules, path, self.project.join(path).is_dir())
     }
 }
 
@@ -77,7 +78,7 @@ fn is_database(path: &Path) -> bool {
     if SERVER_FILES.contains(&main) {
         path.exists()
     } else if path.is_dir() {
-        FOLDER_MARKS.iter().any(|marks| marks.iter().all(|mark| path.join(mark).exists()))
+        FOLDER_ENTRIES.iter().any(|entries| entries.iter().all(|entry| path.join(entry).exists()))
     } else if extension == "db" && main == name {
         path.is_file() && may_be_sqlite(path)
     } else {
@@ -107,28 +108,22 @@ fn tracked_files(project: &Path) -> Option<Arc<BTreeSet<PathBuf>>> {
     ANSWERS.lock().unwrap_or_else(PoisonError::into_inner).entry(project.to_owned()).or_insert_with(ask).clone()
 }
 
-/// Whether the lines of a `.gitignore` cover a path. It knows names and paths with at most one `*`.
-fn ignores(rules: &str, path: &str) -> bool {
-    let covers = |rule: &str| {
-        let rule = rule.trim_start_matches("**/").trim_end_matches('/');
-        let matches = |text: &str| match rule.trim_start_matches('/').split_once('*') {
-            Some((start, end)) => {
-                text.strip_prefix(start).and_then(|it| it.strip_suffix(end)).is_some_and(|it| !it.contains('/'))
-            }
-            None => text == rule.trim_start_matches('/'),
-        };
-        let mut parts = Path::new(path).ancestors().filter_map(Path::to_str).filter(|part| !part.is_empty());
-        if rule.contains('/') { parts.any(matches) } else { path.split('/').any(matches) }
-    };
-    let last = rules.lines().map(str::trim).rfind(|rule| covers(rule.trim_start_matches('!')));
-    last.is_some_and(|rule| !rule.starts_with('!'))
+/// Whether the lines of a `.gitignore` cover a path. No other rules count, because those of the user or of a folder
+/// above the project differ between machines.
+fn ignores(rules: &str, path: &str, is_dir: bool) -> bool {
+    let mut builder = GitignoreBuilder::new("");
+    for rule in rules.trim_prefix('\u{feff}').lines() {
+        // Git also skips an invalid pattern.
+        _ = builder.add_line(None, rule);
+    }
+    builder.build().is_ok_and(|rules| rules.matched_path_or_any_parents(path, is_dir).is_ignore())
 }
 
 #[cfg(test)]
 mod tests {
     #[test]
     fn the_last_rule_that_covers_a_path_decides() {
-        let rules = "# data\n*.db\n!fixtures/*.db\n/var/\n\ndb.sqlite3\n";
+        let rules = "# data\n*.db\n!fixtures/*.db\n/var/\n\ndb.sqlite3\n[z-a]\ndata/**/shard-[0-9]*.r*\n";
         for (path, is_ignored) in [
             ("a/ledger.db", true),
             ("fixtures/seed.db", false),
@@ -136,8 +131,10 @@ mod tests {
             ("a/var/a.rdb", false),
             ("a/db.sqlite3", true),
             ("a.sqlite3", false),
+            ("data/a/b/shard-12.rdb", true),
+            ("data/shard-a.rdb", false),
         ] {
-            assert_eq!(super::ignores(rules, path), is_ignored, "{path}");
+            assert_eq!(super::ignores(rules, path, false), is_ignored, "{path}");
         }
     }
 }
