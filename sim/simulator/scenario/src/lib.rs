@@ -31,7 +31,6 @@ pub mod file;
 pub mod image;
 pub mod isolation;
 pub mod judge;
-pub mod legible;
 mod operator;
 pub mod parallel;
 mod preparation;
