@@ -3,6 +3,7 @@
 //! A seed may take another course at another commit, so a commit counts as good only if more seeds pass. One that does
 //! not build, or fails in another way, says nothing: the search goes around it.
 
+use crate::Effort;
 use crate::checkout::{self, Built, Checkout, git};
 use scenario::Scenario;
 use serde::Serialize;
@@ -11,13 +12,8 @@ use std::ops::Range;
 
 /// The search gives up after this many builds in a row that told it nothing.
 const UNCLEAR_MAX: usize = 10;
-/// The seeds for actors, whose runs are cheap.
-const USUAL_SEEDS: Range<u64> = 0..200;
 /// A run of executables may take seconds, so they get their seeds in batches of growing size. This is the first.
 const FIRST_BATCH: u64 = 8;
-/// The most seeds for executables. A shrunk file fails with many seeds or hardly any, so it gets fewer.
-const COSTLY_SEEDS: Range<u64> = 0..128;
-const COSTLY_SHRUNK_SEEDS: Range<u64> = 0..32;
 /// If this many seeds fail at the bad commit, another bad one passes them all with a chance of about 1 in 32.
 const FAILURES_WANTED: u64 = 5;
 
@@ -188,17 +184,16 @@ struct Test {
 
 impl Test {
     fn new(scenario: &Scenario, seeds: Option<Range<u64>>) -> Test {
-        let is_costly = scenario.kind.has_executables();
-        let is_flexible = is_costly && seeds.is_none();
-        let costly = if scenario.saved_seed().is_some() { COSTLY_SHRUNK_SEEDS } else { COSTLY_SEEDS };
-        let mut seeds = seeds.unwrap_or(if is_costly { costly } else { USUAL_SEEDS });
+        let Effort { bisect_seeds, bisects_in_batches: is_batched, .. } = Effort::of(scenario);
+        let is_flexible = *is_batched && seeds.is_none();
+        let mut seeds = seeds.unwrap_or_else(|| bisect_seeds[usize::from(scenario.saved_seed().is_some())].clone());
         // A sweep that begins with a saved seed also tries it with other timing, and once is enough.
-        if is_costly && scenario.seed == Some(seeds.start) {
+        if *is_batched && scenario.seed == Some(seeds.start) {
             seeds = seeds.start + 1..if is_flexible { seeds.end + 1 } else { seeds.end };
         }
         Test {
             own: scenario.seed.map(|seed| seed..seed.saturating_add(1)),
-            batches: if is_costly { batches(&seeds) } else { vec![seeds] },
+            batches: if *is_batched { batches(&seeds) } else { vec![seeds] },
             signature: scenario.expect.signature.clone(),
             is_flexible,
             counts: Vec::new(),

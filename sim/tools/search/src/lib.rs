@@ -7,6 +7,7 @@ pub mod checkout;
 pub mod compare;
 pub mod crash_points;
 pub mod detection;
+mod effort;
 pub mod prove;
 mod retry;
 mod run_limit;
@@ -15,6 +16,7 @@ pub mod sweep;
 mod watchdog;
 
 pub use crash_points::base::{BaseRun, CrashTarget};
+pub use effort::Effort;
 pub use retry::Retry;
 pub use run_limit::RunLimit;
 pub use sweep::digest::{Detail, Digest};

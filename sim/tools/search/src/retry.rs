@@ -1,5 +1,6 @@
 //! Decides whether a saved failure that passes is gone, or whether its timing has only moved.
 
+use crate::Effort;
 use crate::run_limit::RunLimit;
 use contract::time::{Duration, Time};
 use scenario::explore::nearby::Survey;
@@ -12,11 +13,7 @@ use scenario::{Blame, Exit, Registry, Scenario, Verdict, parallel};
 use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
 
 /// The budget counts runs and events, and not time, so that every machine comes to the same result.
-const RUNS_MAX: u16 = 256;
 const EVENTS_MAX: u64 = 64_000;
-/// Long runs get this many, whatever their events. Executables never get more, because each run starts them anew.
-const RUNS_MIN: u16 = 8;
-const RUNS_OF_EXECUTABLES: u16 = 20;
 /// A survey gets the time of this many runs.
 const SURVEY_RUNS: u32 = 5;
 
@@ -60,11 +57,7 @@ impl Retry {
             let verdict = near.finish(seed, ended).verdict;
             Some((near, verdict))
         };
-        let (least, most) = if scenario.kind.has_executables() {
-            (RUNS_OF_EXECUTABLES, RUNS_OF_EXECUTABLES)
-        } else {
-            (RUNS_MIN, RUNS_MAX)
-        };
+        let (least, most) = Effort::of(scenario).nearby_runs.clone().into_inner();
         let mut retry = Retry { runs: survey.as_ref().map_or(0, |it| it.runs), ..Retry::default() };
         let (mut tried, mut events) = (0, 0);
         parallel::in_order(threads, (0..most).take_while(|_| !stop.load(Relaxed)), run, |result| {

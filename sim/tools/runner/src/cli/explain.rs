@@ -9,6 +9,7 @@ use explain::story::Transcript;
 use explain::{Report, Story, Tracee, page, perfetto, story, summary};
 use scenario::run::Keep;
 use scenario::{DiskNeeds, Drawn, Exit, Scenario};
+use search::Effort;
 use search::{RunLimit, checkout};
 use serde_json::json;
 use std::path::{Path, PathBuf};
@@ -145,7 +146,7 @@ fn report(
     let mut report = report.with_passing(scenario, session.registry, drawn, None, tick);
     let guesses = args.guess || locate::is_requested();
     // That search takes hundreds of runs, each of which would start its executables anew.
-    if guesses || (args.text || args.json) && !scenario.kind.has_executables() {
+    if guesses || (args.text || args.json) && Effort::of(scenario).searches_for_causes {
         report = report.with_deciding_event(scenario, session.registry, drawn);
     }
     if !guesses {

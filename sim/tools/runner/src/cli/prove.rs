@@ -6,13 +6,10 @@ use clap::Args;
 use scenario::Scenario;
 use scenario::file::write::Comments;
 use scenario::run::Keep;
+use search::Effort;
 use search::prove::{Claim, Progress, Proof};
 use search::{checkout, crash_points};
 use serde_json::json;
-
-const USUAL_RUNS: u64 = 1_000;
-/// A run of executables may take seconds. A shrunk file usually fails with most seeds, so these are evidence enough.
-const COSTLY_RUNS: u64 = 30;
 
 #[derive(Args)]
 pub struct ProveArgs {
@@ -45,7 +42,7 @@ pub fn prove(session: &mut Session<'_, '_>, args: &ProveArgs) -> Outcome {
     };
     let before = checkout::commit(&args.before).map_err(Error::usage)?;
     args.build.check(&scenario).map_err(Error::usage)?;
-    let runs = args.runs.unwrap_or(if scenario.kind.has_executables() { COSTLY_RUNS } else { USUAL_RUNS });
+    let runs = args.runs.unwrap_or(Effort::of(&scenario).proving_runs);
     let own = scenario.run(session.registry, seed, Keep::LITTLE).map_err(Error::usage)?.verdict;
     let loose = loosened(session, &scenario)?;
     let ProveArgs { before: before_name, reviewed, crashes, build, .. } = args;

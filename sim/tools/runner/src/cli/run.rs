@@ -10,6 +10,7 @@ use scenario::run::Keep;
 use scenario::stored_run::StoredRun;
 use scenario::units::counted;
 use scenario::{DiskNeeds, Exit, Finished, Scenario, Verdict};
+use search::Effort;
 use search::RunLimit;
 use search::sweep::Diagnosis;
 use search::sweep::options::time_or_zero;
@@ -155,7 +156,7 @@ pub fn known_disk_needs(
     if let Some(kept) = Diagnosis::kept(path.as_ref(), verdict) {
         return kept.needs;
     }
-    let mut verdict = (!scenario.kind.has_executables()).then_some(verdict)?.clone();
+    let mut verdict = Effort::of(scenario).diagnoses_at_once.then_some(verdict)?.clone();
     limit.diagnose_disk(scenario, session.registry, &mut verdict, None);
     verdict.disk
 }

@@ -4,6 +4,7 @@
 
 mod helpers;
 
+use crate::Effort;
 use crate::checkout::{self, Build, Checkout, git, named};
 use crate::crash_points::{self, Background};
 use crate::{BaseRun, CrashTarget};
@@ -263,7 +264,7 @@ impl Claim<'_> {
         let mut base = BaseRun::new(subject, Keep::LITTLE)?;
         let all = base.boundaries.list.len();
         let mut options = *self.crashes;
-        if scenario.kind.has_executables() {
+        if !Effort::of(scenario).tries_all_crash_points {
             // Each point takes up to four runs.
             options = base.sample(self.runs / 3, options);
         }

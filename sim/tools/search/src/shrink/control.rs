@@ -7,6 +7,7 @@
 //! Work is reduced only if a control run finishes with half of that work, in half of `limits.liveness`.
 
 use super::dimension::STEPS;
+use crate::Effort;
 use crate::run_limit::RunLimit;
 use contract::time::Duration;
 use scenario::engine::End;
@@ -66,8 +67,7 @@ impl<'a> Controls<'a> {
         if unhurried != original && !self.is_ample(&unhurried) {
             return false;
         }
-        // Each control would start a whole application, and one that serves fewer steps is evidence enough.
-        if work == unhurried && candidate.kind.is_application() {
+        if work == unhurried && !Effort::of(candidate).shrinking.controls_each_amount {
             return true;
         }
         // A bug that needs no fault may fail the control too. Then the smaller controls of `is_ample` have to do.

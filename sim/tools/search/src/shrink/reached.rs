@@ -3,6 +3,7 @@
 //! The search never sees the fix, and a fix may shift the timing of the whole run. So runs that pass stand in for the fixed
 //! build, and a fact is demanded only if they reach it as well.
 
+use crate::Effort;
 use crate::run_limit::RunLimit;
 use contract::Observed;
 use contract::fact::Name;
@@ -31,8 +32,7 @@ pub fn choose(
     patience: Option<Duration>,
 ) -> Vec<String> {
     let runs = Runs { limit, registry, patience };
-    // Every run of an application has the facts that the simulator reports for it, and its runs are costly.
-    let mut kinds = if shrunk.kind.is_application() { Vec::new() } else { lead_up(&runs, shrunk, seed) };
+    let mut kinds = if Effort::of(shrunk).shrinking.demands_facts { lead_up(&runs, shrunk, seed) } else { Vec::new() };
     if kinds.is_empty() {
         return Vec::new();
     }
@@ -60,8 +60,7 @@ pub fn choose(
 fn lead_up(runs: &Runs<'_>, shrunk: &Scenario, seed: u64) -> Vec<Name> {
     let Some(engine) = runs.engine(shrunk, seed) else { return Vec::new() };
     let mut engine = engine.recording();
-    // Without this run the file demands nothing, so it gives way to the time limit only if it is costly.
-    engine.alarm = shrunk.kind.has_executables().then(|| runs.limit.due_alarm());
+    engine.alarm = Effort::of(shrunk).shrinking.limits_listing.then(|| runs.limit.due_alarm());
     let ended = scenario::run::conclude(engine).ended();
     if ended.end == End::Late {
         return Vec::new();

@@ -4,16 +4,13 @@
 
 use super::Original;
 use super::failure::STALL_FACTOR;
+use crate::Effort;
 use crate::run_limit::RunLimit;
 use contract::time::Duration;
 use scenario::{Exit, Scenario};
 use std::time::Instant;
 
-/// The runs that choose `expect.reached` and label the disk's weaknesses cost about this many original runs.
-const RUNS_AFTER_SEARCH: u32 = 8;
-/// An application demands no facts. It needs this many runs for its file, and as many again for its disk.
-const RUNS_OF_APPLICATION: u32 = 2;
-/// They get at most this part of the time.
+/// The runs after the search get at most this part of the time.
 const RESERVE_PARTS: u32 = 3;
 
 /// The run limit with the deadline of each phase.
@@ -32,8 +29,7 @@ impl Schedule {
     /// Starts the time that is left.
     pub fn start(limit: &RunLimit, time: Option<Duration>, scenario: &Scenario, original: &Original) -> Schedule {
         let Original { verdict, run_time, .. } = original;
-        let of_application = RUNS_OF_APPLICATION * (1 + u32::from(verdict.has_lost_power()));
-        let runs = if scenario.kind.is_application() { of_application } else { RUNS_AFTER_SEARCH };
+        let runs = Effort::of(scenario).shrinking.final_runs[usize::from(verdict.has_lost_power())];
         let needed =
             run_time.saturating_mul(runs + if verdict.exit() == Exit::NotConverged { STALL_FACTOR } else { 0 });
         let until = |time: Option<Duration>| limit.until(time.and_then(|time| Instant::now().checked_add(time)));

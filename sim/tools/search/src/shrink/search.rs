@@ -9,6 +9,7 @@ use super::envelope::Envelope;
 use super::failure::Failure;
 use super::trial::{Failing, Found, Injection, Trials};
 use super::{Progress, disk, knobs, redraw, restart, script, size, step_list};
+use crate::Effort;
 use contract::time::Duration;
 use kernel::Decision;
 use scenario::file::parse_fault::meets_messages;
@@ -187,7 +188,7 @@ impl<'a> Search<'a> {
     /// Reduces the failing run itself. This always gives a result, however little time there is.
     fn first_result(&mut self, start: &Snapshot) -> Snapshot {
         self.extends_trail = self.trials.failure.is_stall();
-        if self.current.kind.has_executables() {
+        if Effort::of(&self.current).shrinking.starts_boldly {
             self.reduce_boldly();
         }
         // Faults that came after the failure must not take over when its own are removed.

@@ -6,6 +6,7 @@ use super::folder::{Draft, Minimal};
 use super::record::{Diagnosis, FORMAT, Record};
 use super::stored::{State, Stored};
 use super::tally::Tally;
+use crate::Effort;
 use scenario::token::Token;
 use scenario::{Blame, DiskNeeds, Registry, Scenario, Verdict};
 use std::collections::BTreeSet;
@@ -62,7 +63,7 @@ pub fn first_failures<'a>(scenarios: &'a [Scenario], tallies: &[Tally], stored: 
             None => {
                 let first = FirstFailure::new(index, &scenarios[index], &tallies[index].groups[signature].first);
                 FirstFailure {
-                    is_diagnosed: !scenarios[index].kind.has_executables() || tallies[index].is_negative(),
+                    is_diagnosed: Effort::of(&scenarios[index]).diagnoses_at_once || tallies[index].is_negative(),
                     ..first
                 }
             }

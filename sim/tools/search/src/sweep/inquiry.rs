@@ -11,6 +11,7 @@ use super::first_failure::{FirstFailure, MINIMAL, REPORT, TOKEN, guesses};
 use super::folder::{Draft, Minimal};
 use super::nodes;
 use super::record::{Diagnosis, Record};
+use crate::Effort;
 use crate::run_limit::RunLimit;
 use crate::shrink::{self, Options, Original, Shrunk, Size};
 use explain::{Report, Story, Tracee, page, story};
@@ -129,7 +130,7 @@ impl<'a> Inquiry<'a> {
                 return Ok(true);
             };
             // The search for a passing run of actors or functions has a budget of about a second.
-            let limit = if scenario.kind.has_executables() { &timed } else { inquiry.limit };
+            let limit = if Effort::of(&scenario).searches_for_causes { inquiry.limit } else { &timed };
             inquiry.is_finished = inquiry.explain(draft, &scenario, seed, Some((limit, tracer, subject)))?;
             Ok(true)
         });
@@ -169,7 +170,7 @@ impl<'a> Inquiry<'a> {
         shrunk: Option<Shrunk>,
         original: Option<Scenario>,
     ) -> Option<(Scenario, u64, String)> {
-        let is_affordable = !self.first.scenario.kind.has_executables() || guesses();
+        let is_affordable = Effort::of(self.first.scenario).searches_for_causes || guesses();
         let Some(shrunk) = shrunk else {
             let verdict = &self.first.verdict;
             let original = original.filter(|_| is_affordable && !self.first.is_shrunk)?;

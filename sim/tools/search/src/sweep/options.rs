@@ -3,6 +3,7 @@
 use super::changed::Portion;
 use super::queue::Posting;
 use super::{CHUNK, Shard};
+use crate::Effort;
 use clap::{Args, FromArgMatches};
 use contract::time::Duration;
 use scenario::file::Strategy;
@@ -133,12 +134,11 @@ impl Options {
 
     /// Seeds that a worker takes at once.
     pub(super) fn chunk(&self, scenarios: &[Scenario]) -> u64 {
+        let limited = |usual: u64| scenarios.iter().map(|it| Effort::of(it).seeds_a_turn).fold(usual, u64::min);
         match (&self.queue, &self.changed) {
             (Some(_), _) => self.range,
-            // One such run may take seconds.
-            (None, _) if scenarios.iter().any(|it| it.kind.has_executables()) => 1,
-            (None, Some(_)) => SHORT_TURN,
-            (None, None) => CHUNK,
+            (None, Some(_)) => limited(SHORT_TURN),
+            (None, None) => limited(CHUNK),
         }
     }
 }

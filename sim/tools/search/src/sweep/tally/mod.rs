@@ -2,6 +2,7 @@
 
 mod outcome;
 
+use crate::Effort;
 use crate::Retry;
 use crate::sweep::amounts::Amounts;
 use crate::sweep::error::Error;
@@ -26,9 +27,6 @@ use std::collections::{BTreeMap, BTreeSet};
 
 /// The most signatures that are kept, to bound memory. If a scenario has more, they are probably variants of one cause.
 const GROUPS_MAX: usize = 1_000;
-
-/// Only this many failures of each signature are rerun to find what they need from the disk.
-const DISK_SAMPLE: u64 = 4;
 
 /// The most distinct warnings of runs in a brief report.
 const WARNINGS_SHOWN: usize = 3;
@@ -101,8 +99,9 @@ pub struct Tally {
     pub(super) points: Points,
     obstacle: Obstacle,
     is_about_crashes: bool,
-    /// Whether it has executables, so that only one failure of each signature is rerun, and only after the verdict.
-    is_costly: bool,
+    /// How many failures of each signature are rerun for their disk, and whether that happens before the verdict.
+    disk_sample: u64,
+    diagnoses_at_once: bool,
     /// Whether the scenario is a saved regression, which passes even if its faults never fire.
     is_regression: bool,
     /// Whether it may get so few runs that a fault that never fires means nothing.
@@ -240,7 +239,8 @@ impl Tally {
             idle_faults: IdleFaults::new(scenario),
             obstacle: Obstacle::of(scenario),
             is_about_crashes: scenario.is_about_crashes(),
-            is_costly: scenario.kind.has_executables(),
+            disk_sample: Effort::of(scenario).disk_sample,
+            diagnoses_at_once: Effort::of(scenario).diagnoses_at_once,
             is_regression: options.is_regression(scenario),
             is_brief: options.changed.is_some(),
             quiet_below: options.until_quiet,
@@ -428,16 +428,16 @@ impl Tally {
         self.negative.is_some()
     }
 
-    /// Whether this run, if it is counted next, is in the [`DISK_SAMPLE`]. The cause of a planted defect is known.
+    /// Whether this run, if it is counted next, is rerun for its disk at once. The cause of a planted defect is known.
     pub(super) fn samples_disk_of(&self, run: &Verdict) -> bool {
         let earlier = run.signature().and_then(|signature| self.groups.get(signature));
-        let has_room = earlier.map_or(self.groups.len() < GROUPS_MAX, |group| group.count < DISK_SAMPLE);
-        run.failed() && has_room && !self.is_negative() && !self.is_costly
+        let has_room = earlier.map_or(self.groups.len() < GROUPS_MAX, |group| group.count < self.disk_sample);
+        run.failed() && has_room && !self.is_negative() && self.diagnoses_at_once
     }
 
     /// How many failures of a group are rerun for their disk.
     pub(super) fn disk_sample(&self, group: &Group) -> u64 {
-        group.count.min(if self.is_costly { 1 } else { DISK_SAMPLE })
+        group.count.min(self.disk_sample)
     }
 
     pub(super) fn fail(&mut self, verdict: &Verdict) {
