@@ -124,12 +124,16 @@ fn has_tested(panel: &Panel) -> bool {
 fn tell(count: u64, judged: &BTreeMap<&str, u64>, violation: Option<&Violation>, json: bool) -> io::Result<()> {
     let mut out = output::Escaped::new(output::Stdout, output::is_github_job());
     let counts: Vec<String> = judged.iter().map(|(name, count)| format!("{name} {count}")).collect();
-    let (signature, facts) = violation.map(|it| (it.signature(), &it.facts)).unzip();
+    let (signature, description) = violation.map(|it| (it.signature(), &it.description)).unzip();
     match violation {
         _ if json => {
-            writeln!(out, "{}", json!({ "marks": count, "judged": judged, "signature": signature, "facts": facts }))
+            writeln!(
+                out,
+                "{}",
+                json!({ "marks": count, "judged": judged, "signature": signature, "facts": description })
+            )
         }
-        Some(it) => writeln!(out, "VIOLATED  {}\n  {}", it.signature(), it.facts),
+        Some(it) => writeln!(out, "VIOLATED  {}\n  {}", it.signature(), it.description),
         None => writeln!(out, "no violation in {count} facts; facts judged: {}", counts.join(", ")),
     }
 }

@@ -72,22 +72,61 @@ pub struct Halt {
     /// The reason, as a sentence for the operator.
     pub reason: String,
     is_permanent: bool,
+    cause: Option<HaltCause>,
+}
+
+/// The causes of a halt that the simulator's own checks look for.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[doc(hidden)]
+pub enum HaltCause {
+    /// An entry is too long for a log, so every retry would fail too.
+    EntryTooLong,
+    /// A program has exited with a code other than 0.
+    ErrorExit,
+}
+
+impl HaltCause {
+    /// Whether this `system.exit` is that of such a halt.
+    pub fn is_cause_of(self, exit: &crate::Fact) -> bool {
+        exit.text("cause") == Some(self.word())
+    }
+
+    fn word(self) -> &'static str {
+        match self {
+            HaltCause::EntryTooLong => "entry_too_long",
+            HaltCause::ErrorExit => "error_exit",
+        }
+    }
 }
 
 impl Halt {
     /// A halt for this reason.
     pub fn new(reason: impl Into<String>) -> Self {
-        Halt { reason: reason.into(), is_permanent: false }
+        Halt { reason: reason.into(), is_permanent: false, cause: None }
     }
 
     /// A halt that no restart of this build can cure. A real node exits at once, also if a child halts this way.
     pub fn permanent(reason: impl Into<String>) -> Self {
-        Halt { reason: reason.into(), is_permanent: true }
+        Halt { reason: reason.into(), is_permanent: true, cause: None }
     }
 
     /// Whether it was made by [`Halt::permanent`].
     pub fn is_permanent(&self) -> bool {
         self.is_permanent
+    }
+
+    /// Names its cause, so that no check has to read the reason.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn caused_by(self, cause: HaltCause) -> Self {
+        Halt { cause: Some(cause), ..self }
+    }
+
+    /// The fact with which a host reports it.
+    #[doc(hidden)]
+    pub fn to_fact(&self) -> crate::Fact {
+        let fact = crate::Fact::new("system.exit").with("reason", "halt").with("why", self.reason.as_str());
+        self.cause.into_iter().fold(fact, |fact, cause| fact.with("cause", cause.word()))
     }
 }
 

@@ -43,7 +43,7 @@ pub mod step;
 pub mod time;
 pub mod timer;
 
-pub use actor::{Actor, Halt};
+pub use actor::{Actor, Halt, HaltCause};
 pub use address::{Addr, NodeId, Pid, ProcessId};
 pub use blob::Blob;
 pub use context::Context;

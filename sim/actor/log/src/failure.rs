@@ -31,7 +31,7 @@ pub enum Failure {
 }
 
 impl Failure {
-    /// The text of [`Failure::TooLong`]. A [`Halt`] carries only text, so this identifies the failure in its reason.
+    /// The text of [`Failure::TooLong`]. It is also the signature of a run in which a process halts for it.
     pub const TOO_LONG: &str = "an entry is too long for the log";
 }
 
@@ -57,6 +57,7 @@ impl From<Failure> for Halt {
     fn from(failure: Failure) -> Self {
         match failure {
             Failure::OtherVersion { .. } => Halt::permanent(failure.to_string()),
+            Failure::TooLong => Halt::new(Failure::TOO_LONG).caused_by(contract::HaltCause::EntryTooLong),
             _ => Halt::new(failure.to_string()),
         }
     }

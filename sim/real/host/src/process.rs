@@ -81,8 +81,9 @@ impl Host for ProcessHost {
         if self.trace.is_some() {
             self.mark(mark!("system.sent", to = to.0, message = payload.name()));
         }
+        let protocol = payload.name();
         if let Err(unsendable) = self.router.send(self.me, to, payload, self.trace) {
-            self.mark(mark!("system.unsendable", to = to.0, why = unsendable.0));
+            self.mark(mark!("system.unsendable", to = to.0, why = unsendable.0, protocol = protocol));
         }
     }
     fn arm(&mut self, alarm: Alarm, after: Duration) {
@@ -276,7 +277,7 @@ impl ProcessActor {
         self.host.storage.vitals().set_running(false);
         match &exit {
             Exit::Stopped => {}
-            Exit::Halted(halt) => self.host.mark(mark!("system.exit", reason = "halt", why = halt.reason.as_str())),
+            Exit::Halted(halt) => self.host.mark(halt.to_fact()),
             Exit::Panicked(text) => self.host.mark(mark!("system.exit", reason = "crash", why = text.as_str())),
         }
         // Without a receiver the node is gone already, and nobody waits for the news.

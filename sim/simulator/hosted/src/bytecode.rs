@@ -138,7 +138,7 @@ impl Compiler {
         if !self.kept.contains_key(&key) {
             let source = std::fs::read(real).inspect_err(shortage::check).ok()?;
             let sent = self.send(format!("/{path}").as_bytes()).and_then(|()| self.send(&source));
-            let code = sent.and_then(|()| self.receive()).or_blame_machine(DIED);
+            let code = sent.and_then(|()| self.receive()).or_report_shortage(DIED);
             if self.kept_bytes >= KEPT_BYTES_MAX {
                 (self.kept, self.kept_bytes) = (BTreeMap::new(), 0);
             }

@@ -254,7 +254,7 @@ fn ended(end: End, os: &Os, host: &mut dyn Host) -> Result<(), Halt> {
             Err(payload) => resume_unwind(payload),
         },
         (End::Succeeded | End::Failed(_), _) if os.is_terminating() => {
-            return halt("stopped by SIGTERM".to_owned(), os, host);
+            return halt(Halt::new("stopped by SIGTERM"), os, host);
         }
         (End::Succeeded, RoleKind::System) => {}
         (End::Succeeded, RoleKind::Workload) => host.mark(Fact::new("workload.done")),
@@ -263,14 +263,14 @@ fn ended(end: End, os: &Os, host: &mut dyn Host) -> Result<(), Halt> {
     Ok(())
 }
 
-fn halt(why: String, os: &Os, host: &mut dyn Host) -> Result<(), Halt> {
+fn halt(why: Halt, os: &Os, host: &mut dyn Host) -> Result<(), Halt> {
     // A real host carries no connections on, so their peers must not wait for the rest.
     if !os.outside.is_simulated {
         for (to, packet) in os.orphans(0).map_or_default(Orphans::reset_unfinished) {
             host.send(to, Box::new(packet));
         }
     }
-    Err(Halt::new(why))
+    Err(why)
 }
 
 impl Cell for Hosted {

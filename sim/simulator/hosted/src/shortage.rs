@@ -26,12 +26,12 @@ pub(crate) fn check(error: &std::io::Error) {
 /// The result of a real system call that the simulator cannot do without.
 pub(crate) trait Needed<T> {
     /// Like `expect`, and blames the machine.
-    fn or_blame_machine(self, message: &str) -> T;
+    fn or_report_shortage(self, message: &str) -> T;
 }
 
 impl<T> Needed<T> for std::io::Result<T> {
     #[track_caller]
-    fn or_blame_machine(self, message: &str) -> T {
+    fn or_report_shortage(self, message: &str) -> T {
         match self {
             Ok(value) => value,
             Err(error) => fail(format_args!("{message}: {error}")),

@@ -119,7 +119,7 @@ impl World {
             if self.trace.narrates() {
                 self.remark(halt.reason.clone());
             }
-            let fact = Fact::new("system.exit").with("reason", "halt").with("why", halt.reason.as_str());
+            let fact = halt.to_fact();
             self.emit_exit(process, local, event, fact);
         }
         let mut wait = self.downtime(process);

@@ -66,7 +66,7 @@ impl World {
         }
         self.lose(message);
         let why = format!("{}: longer than {} bytes", message.payload.name(), self.limits.message_bytes);
-        let fact = mark!("system.unsendable", to = message.to.0, why = why);
+        let fact = mark!("system.unsendable", to = message.to.0, why = why, protocol = message.payload.name());
         self.add_fact(message.from, self.now, self.trace.events(), fact);
         true
     }

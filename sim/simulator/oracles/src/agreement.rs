@@ -6,8 +6,7 @@
 //! "Raft", 2014, figure 3, State Machine Safety). Checking a fact takes time logarithmic in the number of entries.
 
 use component::Oracle;
-use component::oracle::name_of;
-use component::oracle::{Promises, Violation};
+use component::oracle::{Promises, Violation, name_of};
 use contract::{Observed, ProcessId, Value};
 use std::collections::BTreeMap;
 

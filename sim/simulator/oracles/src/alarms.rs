@@ -13,8 +13,7 @@
 //! The oracle reports at the end of a run. A defect that also loses data is then reported as that loss.
 
 use component::meaning::meaning_by_name;
-use component::oracle::name_of;
-use component::oracle::{DynOracle, OracleKind, Violation};
+use component::oracle::{DynOracle, OracleKind, Violation, name_of};
 use contract::fact::Meaning;
 use contract::{Fact, Observed, Time};
 

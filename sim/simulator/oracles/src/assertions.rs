@@ -1,8 +1,7 @@
 //! The invariants that a program states itself, with an Antithesis SDK or as plain facts.
 
 use component::Oracle;
-use component::oracle::name_of;
-use component::oracle::{OracleKind, Violation};
+use component::oracle::{OracleKind, Violation, name_of};
 use contract::{Observed, Value};
 
 /// A number with this many digits is taken for an id, and stays out of a signature.

@@ -10,8 +10,7 @@
 //! gauge; the end of a process, linear in the number of gauges.
 
 use component::Oracle;
-use component::oracle::name_of;
-use component::oracle::{Promises, Violation};
+use component::oracle::{Promises, Violation, name_of};
 use contract::{Observed, ProcessId};
 use std::collections::BTreeMap;
 

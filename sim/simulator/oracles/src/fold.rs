@@ -9,8 +9,7 @@
 //! storage checker of TigerBeetle's simulator. Checking a fact takes time logarithmic in the number of facts.
 
 use component::Oracle;
-use component::oracle::name_of;
-use component::oracle::{Promises, Violation};
+use component::oracle::{Promises, Violation, name_of};
 use contract::{Observed, ProcessId, Value};
 use std::collections::BTreeMap;
 

@@ -7,8 +7,7 @@
 //! and controller epochs promise the same. Checking a fact takes time logarithmic in the number of epochs.
 
 use component::Oracle;
-use component::oracle::name_of;
-use component::oracle::{Promises, Violation};
+use component::oracle::{Promises, Violation, name_of};
 use contract::{Observed, ProcessId};
 use std::collections::BTreeMap;
 

@@ -2,17 +2,15 @@
 //! the same way.
 
 use component::Oracle;
-use component::oracle::Violation;
-use component::oracle::name_of;
-use contract::Observed;
-use contract::ProcessId;
+use component::oracle::{Violation, name_of};
+use contract::{HaltCause, Observed, ProcessId};
 use log::Failure;
 
 component::facts! {
     /// The facts that hosts report.
     pub enum Fact {
-        /// A message was too large to send. `why` begins with its protocol.
-        Unsendable { to: u32, why: String } = "system.unsendable",
+        /// A message was too large to send. A recording of 0.2.0 or earlier lacks its protocol.
+        Unsendable { to: u32, why: String, protocol: Option<String> } = "system.unsendable",
         /// A process has ended; if it halted, the fact says `why`.
         Exit {} = "system.exit",
     }
@@ -31,13 +29,13 @@ impl Oracle for Limits {
     fn see(&mut self, fact: Fact, seen: &Observed) -> Result<(), Violation> {
         let process = || name_of(seen.process);
         match fact {
-            Fact::Unsendable { to, why } => {
-                let protocol = why.split(':').next().unwrap_or_default();
+            Fact::Unsendable { to, why, protocol } => {
+                let protocol = protocol.as_deref().unwrap_or("some protocol");
                 let (from, to) = (process(), name_of(ProcessId(to as u32)));
                 let facts = format!("a message from {from} to {to} was dropped: {why}");
                 Err(Self::broken("SIZE", &format!("a message of {protocol} is too large"), facts))
             }
-            Fact::Exit {} => match seen.mark.text("why").filter(|why| why.contains(Failure::TOO_LONG)) {
+            Fact::Exit {} => match seen.mark.text("why").filter(|_| HaltCause::EntryTooLong.is_cause_of(&seen.mark)) {
                 Some(why) => Err(Self::broken("SIZE", Failure::TOO_LONG, format!("{} halted: {why}", process()))),
                 None => Ok(()),
             },

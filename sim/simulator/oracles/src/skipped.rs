@@ -87,7 +87,11 @@ impl Skipped {
 
     /// The sentence that stands for a violation which they [may explain](Skipped::may_explain).
     pub fn doubt(violation: &Violation) -> String {
-        format!("without the unknown operations, the history breaks {}: {}", violation.signature(), violation.facts)
+        format!(
+            "without the unknown operations, the history breaks {}: {}",
+            violation.signature(),
+            violation.description
+        )
     }
 }
 

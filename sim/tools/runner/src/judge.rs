@@ -175,7 +175,7 @@ impl Judgement {
             return format!(
                 "VIOLATED  {}\n  {}\n  lines: {}",
                 violation.signature(),
-                violation.facts,
+                violation.description,
                 lines.join(", ")
             );
         }
@@ -199,7 +199,7 @@ impl Judgement {
             "warnings": self.warnings,
             "inconclusive": self.doubts(),
             "signature": violation.map(Violation::signature),
-            "facts": violation.map(|violation| &violation.facts),
+            "facts": violation.map(|violation| &violation.description),
             "lines": violation.map(|violation| &violation.events),
         });
         verdict.to_string()

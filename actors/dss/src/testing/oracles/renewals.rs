@@ -3,8 +3,7 @@
 //! A pause or a partition may cost a reader its lease. So this is checked only if the scenario promises that there is none.
 
 use component::Oracle;
-use component::oracle::name_of;
-use component::oracle::{Promises, Violation};
+use component::oracle::{Promises, Violation, name_of};
 use contract::{Observed, ProcessId};
 use std::collections::BTreeMap;
 

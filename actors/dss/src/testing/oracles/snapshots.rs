@@ -15,8 +15,7 @@
 use super::records::{Record, Records};
 use crate::fact::Fact;
 use component::Oracle;
-use component::oracle::name_of;
-use component::oracle::{Promises, Violation};
+use component::oracle::{Promises, Violation, name_of};
 use consensus::rcs::schema::snapshot::State;
 use contract::{Observed, ProcessId};
 use std::collections::{BTreeMap, BTreeSet};

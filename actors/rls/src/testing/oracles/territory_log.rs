@@ -16,8 +16,7 @@
 
 use super::operator::{Epochs, Event, Follows};
 use component::Oracle;
-use component::oracle::name_of;
-use component::oracle::{Promises, Violation};
+use component::oracle::{Promises, Violation, name_of};
 use contract::{Observed, ProcessId};
 use std::collections::BTreeMap;
 

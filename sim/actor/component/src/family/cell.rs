@@ -157,7 +157,9 @@ impl Cell for Tree {
 
     fn fire(&mut self, alarm: Alarm, host: &mut dyn Host) -> Result<bool, Stop> {
         let done = match alarm.slot {
-            Alarm::CHILD_CRASH => self.victim(alarm.generation).map(|id| self.fail(id, "child_crash".to_owned(), host)),
+            Alarm::CHILD_CRASH => {
+                self.victim(alarm.generation).map(|id| self.fail(id, contract::Halt::new("child_crash"), host))
+            }
             NEXT_JOB.. => {
                 self.awaits_turn = false;
                 Some(self.next_job(host))

@@ -118,23 +118,23 @@ impl Tree {
             (Ok(Err(Stop::Halt(halt))), _) if halt.is_permanent() => {
                 return Err(Halt::permanent(format!("{}: {halt}", self.node(id).path)).into());
             }
-            (Ok(Err(Stop::Halt(halt))), _) => return self.fail(id, halt.reason, host),
+            (Ok(Err(Stop::Halt(halt))), _) => return self.fail(id, halt, host),
             (Err(panic), _) => {
                 let text = panic.downcast_ref::<&str>().copied().or(panic.downcast_ref::<String>().map(String::as_str));
                 let text = text.unwrap_or("no message");
                 if !self.in_production && !host.expects_panic(text) {
                     resume_unwind(panic);
                 }
-                return self.fail(id, format!("panic: {text}"), host);
+                return self.fail(id, Halt::new(format!("panic: {text}")), host);
             }
         }
         Ok(())
     }
 
     /// Lets the supervisor decide about a failure.
-    pub(super) fn fail(&mut self, id: u64, reason: String, host: &mut dyn Host) -> Done {
+    pub(super) fn fail(&mut self, id: u64, mut halt: Halt, host: &mut dyn Host) -> Done {
         if id == ROOT {
-            return Err(Halt::new(reason).into());
+            return Err(halt.into());
         }
         let (node, now) = (self.node(id), host.now());
         let (parent, path, is_dismissed) = (node.parent, node.path.to_string(), node.is_dismissed);
@@ -158,7 +158,7 @@ impl Tree {
             (true, _) => ("restart_one", Vec::new()),
             (false, _) => (if escalates { "escalate" } else { "give_up" }, Vec::new()),
         };
-        self.end(id, &Why::Failed(reason.clone()), restarts, host);
+        self.end(id, &Why::Failed(halt.reason.clone()), restarts, host);
         let (decision, times, within) = (decision.to_owned(), times.into(), nanos(within));
         host.mark(Fact::Decided { path: path.clone(), decision, now: now.0, times, within }.into_fact());
         for sibling in siblings {
@@ -167,7 +167,11 @@ impl Tree {
                 self.end(sibling, &Why::Sibling, true, host);
             }
         }
-        if escalates { self.fail(parent, format!("no restarts left for {path}: {reason}"), host) } else { Ok(()) }
+        if !escalates {
+            return Ok(());
+        }
+        halt.reason = format!("no restarts left for {path}: {}", halt.reason);
+        self.fail(parent, halt, host)
     }
 
     /// Begins an orderly stop.

@@ -92,8 +92,8 @@ pub struct Violation {
     /// Identifies failures of the same kind, without ids and times:
     /// `"accepted record in no place after removal of staging"`.
     pub shape: String,
-    /// The facts, as a sentence with ids.
-    pub facts: String,
+    /// What has happened, as a sentence with ids.
+    pub description: String,
     /// The events that carried the facts, oldest first; unknown ones are left out.
     pub events: Vec<u64>,
     /// Whether durable data was lost. That is excused if faults destroyed more data than the budget allows.
@@ -110,7 +110,15 @@ impl Violation {
     /// A violation that still lacks its sentence and its events.
     pub fn new(oracle: &'static str, invariant: &'static str, shape: impl Into<String>) -> Self {
         let shape = shape.into();
-        Violation { oracle, invariant, shape, facts: String::new(), events: Vec::new(), loss: false, subject: None }
+        Violation {
+            oracle,
+            invariant,
+            shape,
+            description: String::new(),
+            events: Vec::new(),
+            loss: false,
+            subject: None,
+        }
     }
 
     /// Reports a fact that is invalid at this point.
@@ -121,8 +129,8 @@ impl Violation {
     }
 
     /// Adds the sentence with ids.
-    pub fn because(mut self, facts: impl Into<String>) -> Self {
-        self.facts = facts.into();
+    pub fn because(mut self, description: impl Into<String>) -> Self {
+        self.description = description.into();
         self
     }
 
@@ -154,7 +162,7 @@ impl Violation {
 
 impl fmt::Display for Violation {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{} broke {}: {}", self.oracle, self.invariant, self.facts)
+        write!(f, "{} broke {}: {}", self.oracle, self.invariant, self.description)
     }
 }
 

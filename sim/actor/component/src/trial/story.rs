@@ -68,7 +68,7 @@ fn tell(oracle: &mut dyn DynOracle, line: &str, number: u64) -> Result<(), Viola
 fn check_evidence(oracle: &OracleKind, violation: &Violation, line: &str, number: u64) {
     assert_eq!(violation.oracle, oracle.name);
     assert!(oracle.invariants.contains(&violation.invariant), "{} is declared", violation.invariant);
-    assert!(!violation.facts.is_empty() && !violation.shape.is_empty());
+    assert!(!violation.description.is_empty() && !violation.shape.is_empty());
     let digits = violation.shape.chars().any(|c| c.is_ascii_digit());
     assert!(!digits, "a shape has no identities: {}", violation.shape);
     assert!(violation.events.is_sorted(), "oldest first: {:?}", violation.events);

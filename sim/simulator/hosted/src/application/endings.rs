@@ -6,6 +6,7 @@ use super::{Context, health, missing_programs, quotes};
 use crate::abi::HEAP_BYTES;
 use crate::linux::{End, Exit, Problem, stacks};
 use contract::plan::RoleKind;
+use contract::{Halt, HaltCause};
 use scenario::application::traceback::{cause_shape, error_lines, error_shape, fatal_error};
 use scenario::panics::Caught;
 use scenario::{Blame, Failure, Report, places};
@@ -100,7 +101,10 @@ impl Endings {
             let caught = Caught { quote: cx.output.quote(mask), ..caught };
             self.client_failure = Some(if has_code { with_error(cx, caught) } else { caught });
         }
-        cx.linux.end(End::Failed(if has_code { cx.output.appended_to(&status, mask) } else { status }));
+        cx.linux.end(End::Failed(match has_code {
+            true => Halt::new(cx.output.appended_to(&status, mask)).caused_by(HaltCause::ErrorExit),
+            false => Halt::new(status),
+        }));
     }
 
     /// Ends the node with an error that has no exit code.
@@ -115,7 +119,7 @@ impl Endings {
                 ..Caught::new(CLIENT_FAILED.to_owned(), cx.setup.role.to_owned())
             });
         }
-        cx.linux.end(End::Failed(error));
+        cx.linux.end(End::Failed(Halt::new(error)));
     }
 
     /// A server that has exited with an error is restarted. A client fails the run, unless it was asked to stop.

@@ -12,7 +12,7 @@ pub enum End {
     /// The main function has returned `Ok`, or the program has exited with code 0.
     Succeeded,
     /// The program has exited with this error.
-    Failed(String),
+    Failed(contract::Halt),
     /// The run ends, with this as the payload of a panic.
     Unwound(Box<dyn Any + Send>),
 }

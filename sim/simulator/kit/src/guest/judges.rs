@@ -1,7 +1,6 @@
 //! The judges of guests, besides the general oracle `agreement`.
 
-use component::oracle::name_of;
-use component::oracle::{OracleKind, Promises, Violation};
+use component::oracle::{OracleKind, Promises, Violation, name_of};
 use component::{Oracle, facts, oracle};
 use contract::{Observed, ProcessId};
 use std::collections::BTreeMap;

@@ -203,7 +203,7 @@ fn a_shortest_cycle_is_reported_with_its_facts() {
     let facts = observed(story.split("finish").next().expect("the story before its end"));
     let violation = verdict(kind("cycles"), &facts).0.expect("write skew");
     assert_eq!(
-        violation.facts,
+        violation.description,
         "transaction 1 of client 10 did not see 1 of \"x\", which transaction 2 of client 11 appended; \
          transaction 2 of client 11 did not see 1 of \"y\", which transaction 1 of client 10 appended"
     );

@@ -19,9 +19,9 @@ impl Judge {
         let finding = Finding {
             shape: Some(violation.shape.clone()),
             nodes: Vec::from_iter(self.violator.map(|process| self.nodes[process.0 as usize].clone())),
-            ids: violation.subject.as_deref().map_or_else(|| step_ids_in(&violation.facts), |(_, it)| ids_in(it)),
+            ids: violation.subject.as_deref().map_or_else(|| step_ids_in(&violation.description), |(_, it)| ids_in(it)),
             events: violation.events.clone(),
-            ..Finding::new(FindingKind::Violation, &violation.facts).by(violation.oracle)
+            ..Finding::new(FindingKind::Violation, &violation.description).by(violation.oracle)
         };
         let cause = self.misnamed().map(|slip| Finding::detail(format!("the client may be the cause, because {slip}")));
         [finding].into_iter().chain(cause).collect()

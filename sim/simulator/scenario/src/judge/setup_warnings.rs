@@ -118,5 +118,5 @@ impl SetupWarnings {
 
 /// The exit code and the last output of a program that has exited with an error.
 fn failure(exit: &Observed) -> Option<String> {
-    Some(exit.mark.text("why").filter(|why| why.starts_with("exit code"))?.replace('\n', "; "))
+    Some(exit.mark.text("why").filter(|_| contract::HaltCause::ErrorExit.is_cause_of(&exit.mark))?.replace('\n', "; "))
 }

@@ -88,5 +88,5 @@ fn causes(Finished { verdict, world, judge, end }: &Finished, scenario: &Scenari
         }
         _ => return causes,
     };
-    [hint].into_iter().chain(judge.violation().map(|violation| violation.facts.clone())).collect()
+    [hint].into_iter().chain(judge.violation().map(|violation| violation.description.clone())).collect()
 }

@@ -175,7 +175,7 @@ fn oracles(debugger: &Debugger) -> Vec<String> {
     let mut lines = Vec::new();
     if let Some(violation) = judge.violation() {
         lines.push(format!("BROKEN {}", violation.signature()));
-        lines.extend(violation.facts.lines().map(|fact| format!("  {fact}")));
+        lines.extend(violation.description.lines().map(|fact| format!("  {fact}")));
         lines.push(format!("  events {:?}", violation.events));
     }
     lines.extend(judge.panel.pending().into_iter().map(|(oracle, sentence)| format!("{oracle} waits: {sentence}")));

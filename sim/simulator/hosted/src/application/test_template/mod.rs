@@ -379,12 +379,12 @@ fn complete_script(cx: &mut Context<'_>, id: u64, outcome: Outcome) {
 /// Antithesis holds each script to this property, also under faults.
 fn assert_success(cx: &mut Context<'_>, Running { script, log, .. }: &Running, failure: Option<String>) {
     let message = format!("`{}` exits with 0", script.name());
-    let mut mark = Assertion::Always { message, condition: failure.is_none() }.into_fact();
+    let mut fact = Assertion::Always { message, condition: failure.is_none() }.into_fact();
     if let Some(status) = failure {
         let (mask, log) = (&cx.setup.mask, log.bytes());
         let why = [vec![status.clone()], error_lines(&quotes::masked(mask, log))].concat().join("; ");
         let shape = format!("`{}` fails: {}", script.name(), quotes::shape(mask, log, error_shape).unwrap_or(status));
-        mark = mark.with("details", why).with("shape", shape);
+        fact = fact.with("details", why).with("shape", shape);
     }
-    cx.mark(mark);
+    cx.mark(fact);
 }

@@ -237,7 +237,7 @@ impl Child {
         static FILE: OnceLock<File> = OnceLock::new();
         let stub = FILE.get_or_init(|| {
             let mut file = region::memory_file();
-            file.write_all(&STORMPROOF_STUB).or_blame_machine(NO_MEMORY);
+            file.write_all(&STORMPROOF_STUB).or_report_shortage(NO_MEMORY);
             file
         });
         let (shared, file) = Shared::new()?;
@@ -367,7 +367,7 @@ impl Child {
         self.core.follow_thread(self.id);
         self.control().count.store(calls, Relaxed);
         let answered = self.orders.write_all(&[0]).and_then(|()| self.answers.read_exact(&mut [0]));
-        answered.or_blame_machine(DIED);
+        answered.or_report_shortage(DIED);
     }
 
     /// Runs a thread up to its next signal.

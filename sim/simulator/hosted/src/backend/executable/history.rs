@@ -189,7 +189,7 @@ impl Cursor {
     /// A real child at this place.
     pub fn restore(&mut self) -> Child {
         let (checkpoint, path) = self.history.path_to(self.node);
-        let mut child = lock(&checkpoint.child).detached_copy().or_blame_machine(NO_CHILD);
+        let mut child = lock(&checkpoint.child).detached_copy().or_report_shortage(NO_CHILD);
         // If the run is given up on the way, this cursor must still be right.
         let mut behind = Cursor { context: checkpoint.context.clone(), worked: Duration::ZERO, ..self.clone() };
         for (node, step) in path {

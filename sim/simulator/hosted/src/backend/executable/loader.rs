@@ -69,7 +69,7 @@ fn open(os: &mut Os, path: &str) -> Result<Image, Stop> {
         Contents::Mounted(file) => (file.source.clone(), None),
         Contents::Stored(bytes) => {
             let mut copy = region::memory_file();
-            copy.write_all(&bytes).or_blame_machine(NO_MEMORY);
+            copy.write_all(&bytes).or_report_shortage(NO_MEMORY);
             (child::path_of(&copy), Some(copy))
         }
     };

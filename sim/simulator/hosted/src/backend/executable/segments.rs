@@ -75,7 +75,7 @@ impl Segments {
             }
             None => {
                 let file = region::memory_file();
-                file.set_len(len.next_multiple_of(PAGE) as u64).or_blame_machine(NO_MEMORY);
+                file.set_len(len.next_multiple_of(PAGE) as u64).or_report_shortage(NO_MEMORY);
                 self.created += 1;
                 self.by_id.insert(self.created, Segment { key, len, file });
                 Ok(self.created)

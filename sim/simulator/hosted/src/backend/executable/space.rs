@@ -73,7 +73,7 @@ impl Space {
     /// An empty one, and the registers with which it starts.
     pub fn new(checkpoints: &Checkpoints) -> (Space, Context) {
         check_machine();
-        let (link, context) = Link::spawn(checkpoints).or_blame_machine(NO_CHILD);
+        let (link, context) = Link::spawn(checkpoints).or_report_shortage(NO_CHILD);
         let space = Space {
             link,
             layout: Layout::default(),
@@ -90,7 +90,7 @@ impl Space {
     pub fn fork(&mut self) -> Space {
         assert!(self.dirty.is_empty(), "each call first takes the dirty pages");
         Space {
-            link: self.link.fork().or_blame_machine(NO_CHILD),
+            link: self.link.fork().or_report_shortage(NO_CHILD),
             layout: self.layout.clone(),
             code: Arc::clone(&self.code),
             heap_end: self.heap_end,

@@ -124,7 +124,7 @@ impl Code {
             }
         }
         let file = region::memory_file();
-        file.write_all_at(&bytes, 0).or_blame_machine(NO_MEMORY);
+        file.write_all_at(&bytes, 0).or_report_shortage(NO_MEMORY);
         file
     }
 

@@ -111,9 +111,9 @@ impl Os {
 
     /// Reads from the disk what has changed, because a call that fails may have done any part of its work.
     pub(super) fn load(&mut self, view: &View, change: &Change) -> Result<(), DiskError> {
-        let (old_len, len) = (view.cache.metadata().or_blame_machine(NO_MEMORY).len(), self.outside.len(view.file)?);
+        let (old_len, len) = (view.cache.metadata().or_report_shortage(NO_MEMORY).len(), self.outside.len(view.file)?);
         if len != old_len {
-            view.cache.set_len(len).or_blame_machine(NO_MEMORY);
+            view.cache.set_len(len).or_report_shortage(NO_MEMORY);
         }
         let Range { mut start, end } = match change {
             Change::Written(range) => range.start..range.end.min(len),
@@ -129,7 +129,7 @@ impl Os {
             let mut bytes = vec![0; CHUNK.min(end - start) as usize];
             let count @ 1.. = self.outside.read_at(view.file, start, &mut bytes)? else { return Err(DiskError::Io) };
             if start < old_len || !crate::outside::is_zeros(&bytes) {
-                view.cache.write_all_at(&bytes[..count], start).or_blame_machine(NO_MEMORY);
+                view.cache.write_all_at(&bytes[..count], start).or_report_shortage(NO_MEMORY);
             }
             start += count as u64;
         }
@@ -172,7 +172,7 @@ impl Os {
         let (mut start, end) = (range.start, range.end.min(self.outside.len(view.file)?));
         while start < end {
             let mut bytes = vec![0; CHUNK.min(end - start) as usize];
-            view.cache.read_exact_at(&mut bytes, start).or_blame_machine(NO_MEMORY);
+            view.cache.read_exact_at(&mut bytes, start).or_report_shortage(NO_MEMORY);
             start += self.outside.write_at(view.file, start, &bytes)? as u64;
         }
         Ok(())
