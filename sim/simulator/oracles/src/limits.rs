@@ -31,7 +31,7 @@ impl Oracle for Limits {
         match fact {
             Fact::Unsendable { to, why, protocol } => {
                 let protocol = protocol.as_deref().unwrap_or("some protocol");
-                let (from, to) = (process(), name_of(ProcessId(to as u32)));
+                let (from, to) = (process(), name_of(ProcessId(to)));
                 let facts = format!("a message from {from} to {to} was dropped: {why}");
                 Err(Self::broken("SIZE", &format!("a message of {protocol} is too large"), facts))
             }

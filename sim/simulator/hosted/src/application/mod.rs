@@ -153,7 +153,7 @@ impl Observer for Harness {
                 self.lines.hear(cx, &mut self.excuses, bytes, false);
             }
             Transfer::ErrorStream { bytes, is_discarded } => {
-                self.lines.hear(cx, &mut self.excuses, bytes, is_discarded)
+                self.lines.hear(cx, &mut self.excuses, bytes, is_discarded);
             }
             Transfer::Facts { handle, dialect, bytes } => self.facts.write(cx, handle, dialect, bytes),
             Transfer::Sent { flow, bytes } => contacts::note_sent(cx, flow, bytes),

@@ -334,7 +334,7 @@ impl Engine {
     }
 
     /// Lets the world run handlers. Fails if one of them is unwound.
-    fn run_handlers<T>(&mut self, body: impl FnOnce(&mut World) -> T) -> Result<T, Unwound> {
+    fn run_handlers<T>(&mut self, body: impl FnOnce(&mut World) -> T) -> Result<T, Box<Unwound>> {
         let Judge { logs, calls, error_exits, .. } = &mut self.judge;
         Records { logs, calls, error_exits }.collect(&mut self.world, self.alarm.clone(), body)
     }
@@ -355,7 +355,7 @@ impl Engine {
     }
 
     /// Passes the new facts to the oracles. Returns what `ran` holds, or `None` if the run is over.
-    fn check_facts<T>(&mut self, ran: Result<T, Unwound>, observer: &mut dyn Observer) -> Option<T> {
+    fn check_facts<T>(&mut self, ran: Result<T, Box<Unwound>>, observer: &mut dyn Observer) -> Option<T> {
         self.world.take_facts(&mut self.facts);
         self.judge.note_faults(&self.world);
         observer.see(&self.facts);
@@ -367,7 +367,7 @@ impl Engine {
         match self.refuse_calls_to_actors().and(ran) {
             // The facts precede any panic, so their violation is reported instead.
             _ if !is_valid => self.phase = Phase::Over(self.end_after_violation()),
-            Err(unwound) => self.end_unwound(unwound),
+            Err(unwound) => self.end_unwound(*unwound),
             Ok(ran) => return Some(ran),
         }
         None
@@ -585,7 +585,7 @@ impl Engine {
     fn heal(&mut self) {
         let core: Vec<NodeId> = self.core().into_iter().collect();
         if let Err(unwound) = self.run_handlers(|world| world.heal_core(&core)) {
-            return self.end_unwound(unwound);
+            return self.end_unwound(*unwound);
         }
         if self.check.is_some() {
             // A node that stays broken may have the data that they need.

@@ -9,10 +9,10 @@ use contract::plan::PlanError;
 
 impl Engine {
     /// Ends a run in which a program waits for actors to accept a connection. The stall would look like its own bug.
-    pub(super) fn refuse_calls_to_actors(&mut self) -> Result<(), Unwound> {
+    pub(super) fn refuse_calls_to_actors(&mut self) -> Result<(), Box<Unwound>> {
         let Some(message) = self.judge.logs.call_to_actors(self.world.plan()) else { return Ok(()) };
         let caught = Caught::new(message, self.scenario.path.clone());
-        Err(Unwound { reason: Interruption::Failed(Blame::Simulator), caught })
+        Err(Box::new(Unwound { reason: Interruption::Failed(Blame::Simulator), caught }))
     }
 
     pub(super) fn prepare_servers(&mut self, drawn: &Drawn) {

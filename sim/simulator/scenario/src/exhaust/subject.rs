@@ -172,7 +172,7 @@ fn typed<T: Any>(value: &dyn Any) -> &T {
 
 /// Turns a panic into an error. The protocol's state is not used after that; the disk is, as after any crash.
 fn caught<T>(body: impl FnOnce() -> Result<T, String>) -> Result<T, Abort> {
-    match panics::caught(body) {
+    match panics::caught(body).map_err(|caught| *caught) {
         Ok(result) => result.map_err(Abort::Failed),
         Err(Caught { place, message, .. }) => Err(Abort::Panicked { place, message }),
     }

@@ -149,12 +149,12 @@ static HOOK: Once = Once::new();
 /// Runs `body`; a panic in it becomes an error and prints nothing.
 ///
 /// After a panic, whatever `body` changed may be inconsistent: inspect it, but do not continue with it.
-pub fn caught<T>(body: impl FnOnce() -> T) -> Result<T, Caught> {
-    caught_with_reason(body).map_err(|unwound| unwound.caught)
+pub fn caught<T>(body: impl FnOnce() -> T) -> Result<T, Box<Caught>> {
+    caught_with_reason(body).map_err(|unwound| Box::new(unwound.caught))
 }
 
 /// Like [`caught`], and also says why the body was unwound.
-pub(crate) fn caught_with_reason<T>(body: impl FnOnce() -> T) -> Result<T, Unwound> {
+pub(crate) fn caught_with_reason<T>(body: impl FnOnce() -> T) -> Result<T, Box<Unwound>> {
     HOOK.call_once(install);
     let unknown = || Unwound::by_program(Caught::default());
     WATCHED.set(Some(unknown()));
@@ -162,8 +162,10 @@ pub(crate) fn caught_with_reason<T>(body: impl FnOnce() -> T) -> Result<T, Unwou
     let seen = WATCHED.take();
     // A payload that describes itself has bypassed the hook.
     result.map_err(|payload| match payload.downcast::<Unwound>() {
-        Ok(unwound) => *unwound,
-        Err(other) => other.downcast().map_or_else(|_| seen.unwrap_or_else(unknown), |it| Unwound::by_program(*it)),
+        Ok(unwound) => unwound,
+        Err(other) => {
+            Box::new(other.downcast().map_or_else(|_| seen.unwrap_or_else(unknown), |it| Unwound::by_program(*it)))
+        }
     })
 }
 

@@ -126,7 +126,8 @@ impl<'a> Stage<'a> {
         let until = self.world.now() + SLICE;
         let records = Records { logs: &mut self.logs, calls: self.calls, error_exits: &mut Vec::new() };
         let ran = records.collect(&mut self.world, None, |world| world.run_until(until));
-        if let Err(Unwound { reason: Interruption::Failed(Blame::Machine), caught }) = &ran {
+        if let Err(Unwound { reason: Interruption::Failed(Blame::Machine), caught }) = ran.as_ref().map_err(Box::as_ref)
+        {
             self.shortage = Some(caught.clone());
         }
         ran.map_err(|unwound| self.describe(&unwound))?;

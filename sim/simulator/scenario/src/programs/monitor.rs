@@ -71,7 +71,7 @@ impl Records<'_> {
         world: &mut World,
         alarm: Option<Alarm>,
         body: impl FnOnce(&mut World) -> T,
-    ) -> Result<T, Unwound> {
+    ) -> Result<T, Box<Unwound>> {
         // A handler that panicked at the refusal has left it behind.
         crate::isolation::take_blocked_call();
         let Records { logs, calls, error_exits } = self;

@@ -109,7 +109,7 @@ impl Scenario {
             points: crate::verdict::Points::of(&world),
             ..Verdict::default()
         };
-        let mut verdict = Verdict::judged(measured, self, seed, &end, &judge, findings);
+        let mut verdict = Verdict::judged(measured, self, seed, &end, &judge, &findings);
         // A crash may have undone the facts of some operations that the world has counted.
         let under_faults = world.operations_under_faults().min(verdict.coverage.get(INVOKE).copied().unwrap_or(0));
         // Readers of the coverage rely on every entry having been seen.

@@ -24,7 +24,7 @@ impl Verdict {
             End::Panicked(caught) => vec![Finding::of_interruption(Interruption::Failed(Blame::Program), caught)],
             _ => Vec::new(),
         };
-        let mut verdict = Verdict::judged(measured, scenario, seed, end, judge, own);
+        let mut verdict = Verdict::judged(measured, scenario, seed, end, judge, &own);
         verdict.hide(&scenario.mask());
         verdict
     }
@@ -36,7 +36,7 @@ impl Verdict {
         seed: u64,
         end: &End,
         judge: &Judge,
-        own: Vec<Finding>,
+        own: &[Finding],
     ) -> Verdict {
         let (mut tested, warnings) = judge.tested();
         if *end == End::Hopeless {

@@ -158,7 +158,7 @@ impl Excuses {
     pub fn note_socket(&mut self, cx: &Context<'_>, event: &SocketEvent) {
         match *event {
             SocketEvent::Connecting(flow) if is_server(cx) => {
-                self.exchanges.open(cx.linux.process().id, flow, cx.now())
+                self.exchanges.open(cx.linux.process().id, flow, cx.now());
             }
             SocketEvent::Closed { socket, was_connecting } => self.exchanges.close(socket, was_connecting, cx.now()),
             _ => {}

@@ -277,7 +277,7 @@ impl Scripts {
             _ if self.stage == Stage::Checked => {}
             (Some(script), _) => return self.start_script(cx, script, None),
             (None, Some(usual)) => {
-                cx.report(Report::Warning(format!("`{}` did not run, because a driver was cut off", usual.name())))
+                cx.report(Report::Warning(format!("`{}` did not run, because a driver was cut off", usual.name())));
             }
             (None, None) => {}
         }

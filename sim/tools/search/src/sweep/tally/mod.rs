@@ -148,7 +148,7 @@ impl Group {
     /// How many there are, and the facts of the first.
     pub fn lines(&self) -> impl Iterator<Item = String> {
         let count = format!("{}, first seed {}", counted(self.count, "run"), self.first.seed);
-        std::iter::once(count).chain(self.first.lines().into_iter())
+        std::iter::once(count).chain(self.first.lines())
     }
 }
 
