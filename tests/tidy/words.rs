@@ -179,6 +179,7 @@ const BANS: [Ban; 7] = [
             PROBE,
             ("sim/tools/explain/src/tracer/linux/child.rs", "has a timer of the system for the thread that is traced"),
             ("sim/actor/component/src/memo.rs", "remembers results of pure functions, which cannot change a run"),
+            ("sim/actor/component/src/oracle/names.rs", "lends oracles the names of processes, only for their wording"),
             ("sim/actor/component/src/roles.rs", "makes each role's table of knobs once, for good"),
             ("sim/simulator/oracles/src/registry.rs", "makes the constant list of optional oracles once"),
             ("actors/outbound/src/patterns/mod.rs", "makes its patterns once, for good"),

@@ -54,7 +54,7 @@ pub mod oracle {
     #[doc(inline)]
     pub use component::Oracle;
     #[doc(inline)]
-    pub use component::oracle::{OracleKind, Promise, Promises, Violation};
+    pub use component::oracle::{OracleKind, Promise, Promises, Violation, name_of};
     #[doc(inline)]
     pub use component::trial::check;
     #[doc(inline)]

@@ -12,11 +12,11 @@
 //! | `application` | ends those phases for executables, and checks what their commands print |
 //! | `operator` | carries out the scenario's actions |
 //! | [`judge`] | passes facts to the oracles, and counts what they have tested |
-//! | [`verdict`] | the [`Finding`]s of a run, and its [`Verdict`], also as JSON and as a replay token |
+//! | [`verdict`] | the [`Verdict`] of a run, also as JSON and as a replay token |
 //! | [`run`] | all of that in one call, and the further runs that decide or explain a result |
 //!
-//! All stages use `failure` (exit codes, blame, panics and places in the code) and `programs` (what a run shares with hosted
-//! programs and executables). Their modules that other crates need are re-exported here.
+//! All stages use `finding` (what was found, and the rule that makes a result of it), `failure` (exit codes, blame, panics and places in the code)
+//! and `programs` (what a run shares with hosted programs and executables). Their modules that other crates need are re-exported here.
 //!
 //! Two ways of searching stand here, not in `search`, because types of this crate name them: a scenario's strategy
 //! ([`explore`]) and the registry's file protocols ([`exhaust`]).
@@ -28,9 +28,11 @@ pub mod exhaust;
 pub mod explore;
 mod failure;
 pub mod file;
+mod finding;
 pub mod image;
 pub mod isolation;
 pub mod judge;
+mod mask;
 mod operator;
 pub mod parallel;
 mod preparation;
@@ -41,6 +43,7 @@ pub mod run;
 pub mod units;
 pub mod verdict;
 
+pub use application::final_checks::CHECKED;
 pub use application::handovers::Handover;
 pub use draw::liveness;
 pub use draw::setup::Drawn;
@@ -50,11 +53,12 @@ pub use failure::exit::Exit;
 pub use failure::panics::{Interruption, Unwound};
 pub use failure::undecided::how_to_decide;
 pub use failure::{exit, foreign, panics, places};
-pub use file::mask::Mask;
 pub use file::model::{FaultEntry, NodeGroup, check_checkpoint_setting, checkpoint_store};
 pub use file::{Scenario, ScenarioKind, diagnostic, schema, stamp};
+pub use finding::{Effect, Finding, FindingKind, Outcome};
 pub use judge::tested::Tested;
-pub use judge::{CHECKED, Judge, work};
+pub use judge::{Judge, work};
+pub use mask::Mask;
 pub use preparation::cache::fuzz_setup_cache;
 pub use programs::child_time::ChildTime;
 pub use programs::contacts::Contact;
@@ -72,5 +76,4 @@ pub use registry::{DefectInfo, Extra, Registry};
 pub use run::Finished;
 pub use run::rehearsal::Rehearsal;
 pub use verdict::disk_needs::DiskNeeds;
-pub use verdict::finding::{Effect, Finding, FindingKind, Outcome};
 pub use verdict::{Points, Verdict, stored_run, token};

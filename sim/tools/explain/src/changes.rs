@@ -4,6 +4,7 @@
 //! two lists are compared.
 
 use crate::debug_text::{Bracket, Compound, PRETTY_DEPTH_MAX, entry};
+use crate::model::shortened;
 use scenario::units::counted;
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -96,14 +97,6 @@ fn flatten(path: &str, text: &str, depth: usize, found: &mut BTreeMap<String, St
         found.insert(path, parts.join(": "));
     }
     if name.is_empty() { counted(elements, "item") } else { name.to_owned() }
-}
-
-/// Cuts a text after this many characters.
-pub(crate) fn shortened(value: &str, chars_max: usize) -> String {
-    match value.char_indices().nth(chars_max) {
-        Some((end, _)) => format!("{}...", &value[..end]),
-        None => value.to_owned(),
-    }
 }
 
 #[cfg(test)]

@@ -2,7 +2,6 @@
 //!
 //! Events, processes, nodes, kinds and windows refer to each other by their index in the lists of [`Run`].
 
-use crate::changes::shortened;
 use contract::fact::Name;
 use contract::plan::{Plan, ProcessPlan};
 use contract::timer::Alarm;
@@ -391,5 +390,13 @@ pub(crate) fn matters(effect: &Effect) -> bool {
     match &effect.deed {
         Deed::Disk(call) => call.outcome.is_err() || call.operation.is_change() || call.is_durable_point(),
         _ => true,
+    }
+}
+
+/// Cuts a text after this many characters.
+pub(crate) fn shortened(value: &str, chars_max: usize) -> String {
+    match value.char_indices().nth(chars_max) {
+        Some((end, _)) => format!("{}...", &value[..end]),
+        None => value.to_owned(),
     }
 }

@@ -3,10 +3,9 @@
 //! The engine asks for rounds of them, during the faults and long afterwards. A worker may still be catching up, and a
 //! queue may deliver a job again, so the oracles hear only of the last round.
 
+use super::lateness::Lateness;
 use super::listing::{List, Listing, is_part_of, joined};
 use crate::file::Scenario;
-use crate::judge::CHECKED;
-use crate::judge::tested::Lateness;
 use crate::programs::node_logs::node_of;
 use contract::plan::Plan;
 use contract::program::Main;
@@ -14,6 +13,10 @@ use contract::{Duration, Observed, ProcessId, Time, Value};
 use oracles::delivery::Fact;
 use oracles::{Assertion, Facts};
 use std::collections::{BTreeMap, BTreeSet};
+
+/// The fact with which a node reports an attempt at `finally`. After a success it has `lines`, and `remote` if the
+/// command has asked another node. Otherwise it has the texts `why`, and `shape` for the signature.
+pub const CHECKED: &str = "system.checked";
 
 /// What a round has shown.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -1,6 +1,6 @@
 //! What the command `finally.received` has printed in one run, compared with what was acknowledged.
 
-use crate::judge::tested::Lateness;
+use super::lateness::Lateness;
 use contract::{Duration, Time, Value};
 use std::collections::{BTreeMap, BTreeSet};
 

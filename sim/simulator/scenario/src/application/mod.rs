@@ -8,7 +8,7 @@
 //! | `storm` | ends the faults once they have met the work |
 //! | `deadline` | gives healed programs time while they make progress |
 //! | `watch`, `watch_plan` | follow a healed application for hours |
-//! | `rounds`, `final_checks`, `listing` | run `finally`, and turn its results into facts |
+//! | `rounds`, `final_checks`, `listing`, `lateness` | run `finally`, and turn its results into facts |
 //! | `handovers`, `custody` | follow the ids of steps, and name the role in which one was lost |
 //! | [`wire`], [`traceback`], [`shell`] | read replies, panics and commands, for both halves |
 
@@ -16,6 +16,7 @@ pub(crate) mod custody;
 mod deadline;
 pub(crate) mod final_checks;
 pub(crate) mod handovers;
+pub(crate) mod lateness;
 mod listing;
 mod rounds;
 pub(crate) mod schedule;

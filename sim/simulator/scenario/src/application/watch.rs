@@ -7,9 +7,9 @@ use crate::engine::route::WatchMode;
 use crate::engine::schedule::{Milestone, Remaining, WatchState};
 use crate::engine::{End, Engine, Phase, SLICE};
 use crate::file::application::SETTLE;
+use crate::finding::{Finding, FindingKind};
 use crate::judge::tested::{WATCHING_SEEDS, Watched};
 use crate::units::{counted, show_roughly};
-use crate::verdict::finding::{Finding, FindingKind};
 use contract::{Duration, Time};
 
 /// The state of the watch.

@@ -6,7 +6,7 @@
 
 use super::{End, Engine, Phase};
 use crate::draw::FarKnob;
-use crate::verdict::finding::{Finding, FindingKind};
+use crate::finding::{Finding, FindingKind};
 
 impl Engine {
     /// `kind` is that of the stall. `cause` explains it if no oracle is waiting.

@@ -18,7 +18,6 @@ mod kind;
 pub mod knob;
 mod like;
 mod load;
-pub(crate) mod mask;
 pub(crate) mod model;
 mod origin;
 mod outside;

@@ -3,9 +3,9 @@
 //! They are filled in only when a plan is built. So no scenario that is written again, such as a shrunk one, has them.
 
 use super::executable::{bases, locate, reject};
-use super::mask::Mask;
 use super::reader::Section;
 use crate::file::Scenario;
+use crate::mask::Mask;
 use crate::programs::template;
 use contract::program::{Contents, Main, ProgramSpec};
 use std::collections::BTreeMap;

@@ -2,7 +2,7 @@
 
 use super::Judge;
 use crate::failure::panics::without_numbers;
-use crate::verdict::finding::{Finding, FindingKind, step_ids_in};
+use crate::finding::{Finding, FindingKind, step_ids_in};
 use contract::Value;
 use oracles::skipped::Skipped;
 use oracles::with_names;

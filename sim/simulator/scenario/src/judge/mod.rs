@@ -14,13 +14,13 @@ pub mod work;
 use crate::application::custody::Custody;
 use crate::application::final_checks::FinalChecks;
 use crate::file::Scenario;
-use crate::file::mask::Mask;
 use crate::judge::activity::{Activity, Sign};
 use crate::judge::causes::Causes;
 use crate::judge::choice::{Asked, Choice, DELIVERY};
 use crate::judge::setup_warnings::SetupWarnings;
 use crate::judge::tested::{Caveat, Exposure, Goals, OtherBuilds, Risk, Tested, unread};
 use crate::judge::work::Work;
+use crate::mask::Mask;
 use crate::operator;
 use crate::programs::error_exits::ErrorExit;
 use crate::programs::host_files;
@@ -43,9 +43,6 @@ use std::sync::Arc;
 
 /// The fact that a workload's process emits when it is done.
 pub(crate) const DONE: &str = "workload.done";
-/// The fact with which a node reports an attempt at `finally`. After a success it has `lines`, and `remote` if the
-/// command has asked another node. Otherwise it has the texts `why`, and `shape` for the signature.
-pub const CHECKED: &str = "system.checked";
 /// The fact that a host emits when a process starts.
 const BOOT: &str = "system.boot";
 

@@ -2,7 +2,7 @@
 //!
 //! A mask finds only whole secrets. So a limit moves to the edge of one, even if that was written in several pieces.
 
-use crate::file::mask::Mask;
+use crate::mask::Mask;
 use contract::plan::Directory;
 use std::ops::Range;
 
@@ -53,7 +53,7 @@ impl Tail {
 
 impl Mask {
     /// What stands in the place of a secret.
-    pub const HIDDEN: &str = crate::file::mask::HIDDEN;
+    pub const HIDDEN: &str = crate::mask::HIDDEN;
 
     /// What hides the secrets of a plan's programs.
     pub fn of_programs(directory: &Directory) -> Mask {

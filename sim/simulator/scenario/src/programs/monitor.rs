@@ -9,7 +9,7 @@ use super::node_logs::{Failure, NodeLogs};
 use super::system_calls::{CallLog, Unsimulated};
 use crate::application::handovers::Handover;
 use crate::failure::panics::{self, Interruption, Unwound};
-use crate::file::mask::Mask;
+use crate::mask::Mask;
 use contract::{ProcessId, Time};
 use kernel::World;
 use std::mem::take;

@@ -3,7 +3,7 @@
 use super::contacts::Contacts;
 use super::excerpts::Head;
 use crate::application::handovers::Handovers;
-use crate::file::mask::Mask;
+use crate::mask::Mask;
 use contract::plan::{NodePlan, Plan};
 use contract::{ProcessId, Time};
 use std::collections::{BTreeMap, BTreeSet, VecDeque};

@@ -4,8 +4,8 @@
 
 use crate::draw::liveness::Check;
 use crate::engine::{End, Engine, Observer, Phase};
+use crate::finding::{Finding, FindingKind};
 use crate::judge::Judge;
-use crate::verdict::finding::{Finding, FindingKind};
 use contract::{NodeId, Observed};
 use kernel::World;
 use std::collections::BTreeSet;

@@ -1,12 +1,12 @@
 //! Turns the end of a run, and what its oracles found, into findings.
 
-use super::finding::{Effect, Finding, FindingKind, Outcome};
 use super::{LIVE, TOO_LONG, Verdict};
 use crate::engine::{End, Engine};
 use crate::failure::blame::Blame;
 use crate::failure::panics::{Caught, Interruption};
 use crate::failure::undecided::how_to_decide;
 use crate::file::{Scenario, Strategy};
+use crate::finding::{Effect, Finding, FindingKind, Outcome};
 use crate::judge::Judge;
 use crate::judge::tested::Tested;
 use crate::programs::host_files;

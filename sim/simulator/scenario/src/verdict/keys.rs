@@ -3,9 +3,9 @@
 //! Results of 0.2.0 and earlier have only those keys, so reading them gives findings that are about nothing.
 
 use super::TOO_LONG;
-use super::finding::{Effect, Finding, FindingKind, Outcome};
 use crate::failure::blame::Blame;
 use crate::failure::exit::Exit;
+use crate::finding::{Effect, Finding, FindingKind, Outcome};
 use serde::{Deserialize, Serialize};
 
 /// What a run has found, and the names of its failure.

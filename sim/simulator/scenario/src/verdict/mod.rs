@@ -2,7 +2,6 @@
 
 pub(crate) mod disk_needs;
 mod ending;
-pub mod finding;
 mod json;
 mod keys;
 mod points;
@@ -15,17 +14,17 @@ pub use points::Points;
 
 use crate::failure::blame::Blame;
 use crate::failure::exit::Exit;
-use crate::file::mask::Mask;
 use crate::file::stamp::Stamp;
 use crate::file::{Fork, Strategy, fork};
+use crate::finding::{Effect, Finding, FindingKind, Outcome};
 use crate::judge::tested::Tested;
+use crate::mask::Mask;
 use crate::program;
 use crate::programs::error_exits::ErrorExit;
 use crate::programs::host_files;
 use crate::programs::host_inputs::HostInput;
 use crate::programs::system_calls::Unsimulated;
 use crate::verdict::disk_needs::DiskNeeds;
-use crate::verdict::finding::{Effect, Finding, FindingKind, Outcome};
 use crate::verdict::token::Token;
 use contract::fact::Name;
 use kernel::{FaultCount, FaultKind};

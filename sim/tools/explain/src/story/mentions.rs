@@ -5,7 +5,7 @@
 use super::episode::Episodes;
 use super::state::Change;
 use super::watched::{PacketText, Watched};
-use crate::changes::shortened;
+use crate::model::shortened;
 use crate::model::{Deed, Run, leaves};
 use contract::Fact;
 use contract::report::{ProcessEvent, TcpSegment};

@@ -32,8 +32,8 @@ pub use mentions::fuzz_mentions;
 pub use trail::SHOWN;
 pub use transcript::{Divergence, Transcript};
 
-use crate::changes::shortened;
 use crate::debug_text;
+use crate::model::shortened;
 use crate::report::Report;
 use case::Case;
 use contract::Time;

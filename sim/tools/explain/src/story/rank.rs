@@ -295,7 +295,7 @@ impl Case<'_> {
         }
         for change in &self.watched[index].changes {
             for text in [Some(&change.path), change.before.as_ref(), change.after.as_ref()].into_iter().flatten() {
-                values.written.extend(tokens(&crate::changes::shortened(text, 2_000)));
+                values.written.extend(tokens(&crate::model::shortened(text, 2_000)));
             }
         }
         values

@@ -41,6 +41,7 @@ fn json_has_exactly_the_published_keys() {
         "excused",
         "fingerprint",
         "faults",
+        "findings",
         "tested",
         "undecided",
         "warnings",

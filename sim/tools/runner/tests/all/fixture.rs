@@ -287,7 +287,8 @@ impl DynOracle for Promise {
         if seen.mark.kind == "fixture.found" {
             let found: BTreeSet<u64> = seen.mark.numbers("numbers").into_iter().collect();
             if let Some(lost) = kept.difference(&found).next() {
-                let facts = format!("number {lost} was kept by process {} and is gone", seen.process.0);
+                let facts =
+                    format!("number {lost} was kept by {} and is gone", component::oracle::name_of(seen.process));
                 let gone = Violation::new("promise", "K1", "a kept number is gone after a restart");
                 return Err(gone.because(facts).seen_in(&[seen.event]).of_loss());
             }

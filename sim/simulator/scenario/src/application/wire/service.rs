@@ -4,7 +4,7 @@
 
 use super::http::{HEADERS_MAX, take_chunks};
 use crate::application::handovers::step_ids;
-use crate::file::mask::Mask;
+use crate::mask::Mask;
 use contract::program::OutsideService;
 use httparse::{EMPTY_HEADER, Header, Status};
 use serde_json::json;

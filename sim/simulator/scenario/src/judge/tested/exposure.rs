@@ -1,7 +1,7 @@
 //! When faults put the promises of a simulated run at risk.
 
+use crate::application::final_checks::CHECKED;
 use crate::file::Scenario;
-use crate::judge::CHECKED;
 use contract::history::COMPLETE;
 use contract::{Observed, Time};
 use kernel::{FaultKind, World};

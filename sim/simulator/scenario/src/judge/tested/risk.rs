@@ -2,6 +2,7 @@
 
 use super::Caveat;
 use super::count::is_default;
+use crate::application::lateness::Lateness;
 use crate::units::{counted, show_roughly};
 use contract::Duration;
 use serde::{Deserialize, Serialize};
@@ -64,29 +65,6 @@ impl Watched {
     fn add(&mut self, other: Watched) {
         let shortest = [*self, other].into_iter().filter(|it| it.runs > 0).map(|it| it.shortest).min();
         *self = Watched { runs: self.runs.saturating_add(other.runs), shortest: shortest.unwrap_or_default() };
-    }
-}
-
-/// The jobs that took effect late.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct Lateness {
-    jobs: u64,
-    /// The least and the most time that the slowest can have taken since its acknowledgement.
-    slowest: (Duration, Duration),
-}
-
-impl Lateness {
-    pub fn note(&mut self, least: Duration, most: Duration) {
-        self.add(Lateness { jobs: 1, slowest: (least, most) });
-    }
-
-    fn add(&mut self, other: Lateness) {
-        *self = Lateness { jobs: self.jobs.saturating_add(other.jobs), slowest: self.slowest.max(other.slowest) };
-    }
-
-    fn text(self) -> Option<String> {
-        let [least, most] = <[Duration; 2]>::from(self.slowest).map(show_roughly);
-        (self.jobs > 0).then(|| format!("{} came late, the slowest after {least} to {most}", counted(self.jobs, "job")))
     }
 }
 

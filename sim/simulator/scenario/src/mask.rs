@@ -24,7 +24,7 @@ impl fmt::Debug for Mask {
 
 impl Mask {
     /// A value that the scenario spells out anyway, such as the name of a role, is no secret.
-    pub(super) fn of<'a>(values: impl Iterator<Item = &'a String>, is_public: impl Fn(&str) -> bool) -> Mask {
+    pub(crate) fn of<'a>(values: impl Iterator<Item = &'a String>, is_public: impl Fn(&str) -> bool) -> Mask {
         let lines = values.flat_map(|value| value.lines()).map(str::trim);
         let secrets = lines.filter(|line| line.len() >= VALUE_BYTES_MIN && !is_public(line));
         let escaped = |it: &str| {
