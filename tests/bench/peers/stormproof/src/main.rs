@@ -23,7 +23,7 @@ fn main() -> ExitCode {
         let (scenario, registry) = (Scenario::parse("duel.toml", &text, &registry).expect("it is valid"), &registry);
         move |seed| {
             let verdict = scenario.run(registry, seed, Keep::LITTLE).expect("it has a plan").verdict;
-            if verdict.failed() { Err(verdict.signature.unwrap_or_default()) } else { Ok(()) }
+            if verdict.failed() { Err(verdict.signature().unwrap_or_default().to_owned()) } else { Ok(()) }
         }
     });
     contest.unwrap_or_else(|| stormproof::main(&registry))
