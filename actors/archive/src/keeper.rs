@@ -1,6 +1,6 @@
 //! The keeper: follows a relay, and hands everything to the [`Store`].
 //!
-//! The cluster's own relay has verified its events. Those of any other relay pass the [`Screen`] first.
+//! The cluster's own relay has verified its events. Those of any other relay pass the `Screen` first.
 //!
 //! After a crash, the end of its log may be damaged, and with it the deletion of a record. Then readers have to wait until the relay
 //! has sent again what came last.

@@ -1,6 +1,6 @@
 //! The layout of a type: the names, order and types of its fields and variants.
 //!
-//! The [codec](crate::codec) writes values without names, so bytes that one type wrote often decode as another, with
+//! The [`codec`] writes values without names, so bytes that one type wrote often decode as another, with
 //! wrong values. Logs and connections therefore carry the writer's layout, and the reader [checks](Layout::check) it first.
 //!
 //! A layout comes from the type's `Deserialize`, so it needs no derive of its own. A part that cannot be explored is

@@ -22,7 +22,7 @@ pub enum Phase {
 pub enum End {
     /// The healed system converged, and no invariant was broken.
     Converged,
-    /// It did not converge, and need not: see [`Scenario::hopeless`]. Or a knob was at a far end of its range.
+    /// It did not converge, and need not: see [`crate::Scenario::hopeless`]. Or a knob was at a far end of its range.
     Hopeless,
     /// An invariant was broken: see [`Judge::violation`].
     Violated,
