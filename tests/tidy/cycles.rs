@@ -9,9 +9,6 @@ use std::collections::{BTreeMap, BTreeSet};
 const CRATES: [&str; 4] =
     ["sim/simulator/scenario/src/", "sim/tools/explain/src/", "sim/tools/search/src/", "sim/tools/runner/src/"];
 
-/// A layer with modules both below and above the engine. Each of them counts as a top-level module.
-const LAYER: &str = "application";
-
 /// The other modules that each top-level module uses.
 type Imports = BTreeMap<String, BTreeSet<String>>;
 
@@ -38,7 +35,6 @@ fn reaches(imports: &Imports, from: &str, to: &str) -> bool {
 fn imports(files: &[TextFile], folder: &str) -> Imports {
     let (mut imports, mut root) = (Imports::new(), Vec::new());
     for (path, file) in files.iter().filter_map(|file| Some((file.path.strip_prefix(folder)?, file))) {
-        let path = path.strip_prefix(LAYER).and_then(|rest| rest.strip_prefix('/')).unwrap_or(path);
         let parts: Vec<&str> = path.trim_end_matches(".rs").trim_end_matches("/mod").split('/').collect();
         match parts[0] {
             "lib" => root = tokens(file),
@@ -60,8 +56,7 @@ fn tokens(file: &TextFile) -> Vec<String> {
     let Source { code, test, .. } = Source::read(&file.text);
     let lines = code.iter().zip(test).filter(|(_, test)| !**test).flat_map(|(line, _)| line.chars().chain([' ']));
     let spaced = |c: char| if c.is_alphanumeric() || c == '_' { c.to_string() } else { format!(" {c} ") };
-    let code = lines.collect::<String>().replace(&format!("crate::{LAYER}::"), "crate::");
-    code.chars().map(spaced).collect::<String>().split_whitespace().filter(|it| *it != ":").map(str::to_owned).collect()
+    lines.map(spaced).collect::<String>().split_whitespace().filter(|it| *it != ":").map(str::to_owned).collect()
 }
 
 /// The names in the crate's root that are used by a module `depth` levels below it.
@@ -98,21 +93,6 @@ fn modules_import_each_other_one_way() {
             &cycles(&files, folder),
         );
     }
-}
-
-#[test]
-fn a_cycle_through_a_module_of_the_layer_is_seen() {
-    let with = |used: &str| {
-        let judge = format!("use crate::application::{used};\n");
-        let files = [
-            ("x/judge.rs", &*judge),
-            ("x/application/checks.rs", ""),
-            ("x/application/watch.rs", "use crate::judge::Judge;\n"),
-        ];
-        cycles(&files.map(|(path, text)| TextFile::made_up(path, text)), "x/")
-    };
-    assert_eq!(with("checks"), [""; 0]);
-    assert_eq!(with("watch"), ["x/: judge -> watch", "x/: watch -> judge"]);
 }
 
 #[test]

@@ -6,7 +6,7 @@
 use libfuzzer_sys::fuzz_target;
 
 fuzz_target!(|bytes: &[u8]| {
-    scenario::application::wire::fuzz_wire(bytes);
+    scenario::application_readers::wire::fuzz_wire(bytes);
     scenario::fuzz_setup_cache(bytes);
     oracles::fuzz_fact(bytes);
     // Hosted programs exist only on this platform.

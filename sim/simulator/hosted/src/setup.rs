@@ -12,7 +12,7 @@ use contract::program::{
     Application, Checkpoints, Container, Contents, InitialFiles, Main, ProgramSpec, Start, directories_above,
 };
 use contract::{DiskError, Halt, Host, Open, ProcessId};
-use scenario::application::shell::plain_words;
+use scenario::application_readers::shell::plain_words;
 use scenario::template::{self, Node};
 use scenario::{Mask, PROJECT, SHELL, Surroundings, resolve_in};
 use std::collections::{BTreeMap, BTreeSet};

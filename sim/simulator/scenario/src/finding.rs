@@ -228,7 +228,7 @@ impl Finding {
 
 /// The ids of steps in a program's or an oracle's own text.
 pub(crate) fn step_ids_in(text: &str) -> Vec<String> {
-    crate::application::handovers::step_ids(text.as_bytes()).map(|id| id.to_string()).collect()
+    crate::application_readers::handovers::step_ids(text.as_bytes()).map(|id| id.to_string()).collect()
 }
 
 #[cfg(test)]

@@ -9,7 +9,7 @@
 //! | [`draw`] | the decisions of one seed, [`Drawn`]: plan, knobs, faults and liveness checks |
 //! | `preparation` | the set-up commands that fill disks before a run |
 //! | [`engine`] | steps the world through the phases of one run |
-//! | `application` | ends those phases for executables, and checks what their commands print |
+//! | `application`, `application_checks`, [`application_readers`] | end those phases for executables, and check what their commands print |
 //! | `operator` | carries out the scenario's actions |
 //! | [`judge`] | passes facts to the oracles, and counts what they have tested |
 //! | [`verdict`] | the [`Verdict`] of a run, also as JSON and as a replay token |
@@ -21,7 +21,9 @@
 //! Two ways of searching stand here, not in `search`, because types of this crate name them: a scenario's strategy
 //! ([`explore`]) and the registry's file protocols ([`exhaust`]).
 
-pub mod application;
+mod application;
+mod application_checks;
+pub mod application_readers;
 pub mod draw;
 pub mod engine;
 pub mod exhaust;
@@ -43,8 +45,8 @@ pub mod run;
 pub mod units;
 pub mod verdict;
 
-pub use application::final_checks::CHECKED;
-pub use application::handovers::Handover;
+pub use application_checks::final_checks::CHECKED;
+pub use application_readers::handovers::Handover;
 pub use draw::liveness;
 pub use draw::setup::Drawn;
 pub use engine::stalls;

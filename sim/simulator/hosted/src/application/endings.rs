@@ -7,7 +7,7 @@ use crate::abi::HEAP_BYTES;
 use crate::linux::{End, Exit, Problem, stacks};
 use contract::plan::RoleKind;
 use contract::{Halt, HaltCause};
-use scenario::application::traceback::{cause_shape, error_lines, error_shape, fatal_error};
+use scenario::application_readers::traceback::{cause_shape, error_lines, error_shape, fatal_error};
 use scenario::panics::Caught;
 use scenario::{Blame, Failure, Report, places};
 

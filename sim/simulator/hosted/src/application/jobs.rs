@@ -14,7 +14,7 @@ use contract::history::{COMPLETE, INVOKE, Outcome};
 use contract::plan::RoleKind;
 use contract::program::{FIRST_STEP_ID, Main};
 use contract::{Duration, Fact, Time, Value};
-use scenario::application::traceback::{error_lines, error_shape};
+use scenario::application_readers::traceback::{error_lines, error_shape};
 use scenario::template::fill_step;
 use scenario::{CHECKED, Report};
 use std::collections::BTreeMap;

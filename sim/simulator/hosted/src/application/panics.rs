@@ -3,7 +3,7 @@
 use super::excuses::{Excuses, Failing};
 use super::{Context, blame, endings, quotes};
 use contract::plan::RoleKind;
-use scenario::application::traceback::{Panic, panic_in, without_values};
+use scenario::application_readers::traceback::{Panic, panic_in, without_values};
 use scenario::panics::Caught;
 
 /// `lines` are the latest of the current process.

@@ -2,7 +2,7 @@
 
 use super::shell;
 use scenario::Mask;
-use scenario::application::wire::{self, Frame, Meaning};
+use scenario::application_readers::wire::{self, Frame, Meaning};
 use std::collections::BTreeMap;
 use std::net::SocketAddr;
 

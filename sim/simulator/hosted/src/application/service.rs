@@ -1,11 +1,11 @@
-//! Lets the built-in [outside service](scenario::application::wire::service) answer on a node that has no program.
+//! Lets the built-in [outside service](scenario::application_readers::wire::service) answer on a node that has no program.
 
 use super::Context;
 use crate::linux::Response;
 use crate::setup::Setup;
 use contract::{Fact, Value};
 use scenario::CHECKED;
-use scenario::application::wire::service::{Service, Session};
+use scenario::application_readers::wire::service::{Service, Session};
 use std::collections::BTreeMap;
 
 pub(super) struct OutsideService {

@@ -1,6 +1,6 @@
 //! Runs `finally` on each node, one round at a time.
 
-use super::final_checks::Standing;
+use crate::application_checks::final_checks::Standing;
 use crate::engine::Engine;
 use contract::{Duration, Time};
 

@@ -5,8 +5,8 @@
 //! ever, so they also end after half of `limits.safety` without progress.
 
 use super::deadline;
-use super::final_checks::Standing;
 use super::rounds::Rounds;
+use crate::application_checks::final_checks::Standing;
 use crate::draw::setup::Drawn;
 use crate::engine::{Engine, Phase};
 use crate::file::application::PACE;

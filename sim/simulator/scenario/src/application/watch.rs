@@ -1,8 +1,8 @@
 //! Watches a healed application until it is done, and then for hours: a queue may deliver a job again long after a crash.
 
-use super::final_checks::Standing;
 use super::rounds::Rounds;
 use super::watch_plan::{AWAKE, Next, Outlook, WatchPlan};
+use crate::application_checks::final_checks::Standing;
 use crate::engine::route::WatchMode;
 use crate::engine::schedule::{Milestone, Remaining, WatchState};
 use crate::engine::{End, Engine, Phase, SLICE};

@@ -3,7 +3,7 @@
 use super::executable::{locate, reject};
 use super::reader::Section;
 use super::settings::ProgramOptions;
-use crate::application::shell::plain_words;
+use crate::application_readers::shell::plain_words;
 use crate::image;
 use crate::programs::installation::SHELL;
 use crate::programs::root::{Account, has_file, resolve_in};

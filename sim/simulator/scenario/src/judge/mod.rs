@@ -11,8 +11,8 @@ pub(crate) mod setup_warnings;
 pub(crate) mod tested;
 pub mod work;
 
-use crate::application::custody::Custody;
-use crate::application::final_checks::FinalChecks;
+use crate::application_checks::custody::Custody;
+use crate::application_checks::final_checks::FinalChecks;
 use crate::file::Scenario;
 use crate::judge::activity::{Activity, Sign};
 use crate::judge::causes::Causes;

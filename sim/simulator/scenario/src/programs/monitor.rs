@@ -7,7 +7,7 @@ use super::contacts::Contact;
 use super::error_exits::ErrorExit;
 use super::node_logs::{Failure, NodeLogs};
 use super::system_calls::{CallLog, Unsimulated};
-use crate::application::handovers::Handover;
+use crate::application_readers::handovers::Handover;
 use crate::failure::panics::{self, Interruption, Unwound};
 use crate::mask::Mask;
 use contract::{ProcessId, Time};

@@ -2,7 +2,7 @@
 
 use super::contacts::Contacts;
 use super::excerpts::Head;
-use crate::application::handovers::Handovers;
+use crate::application_readers::handovers::Handovers;
 use crate::mask::Mask;
 use contract::plan::{NodePlan, Plan};
 use contract::{ProcessId, Time};

@@ -7,7 +7,7 @@ use super::words;
 use crate::model::{Deed, Effect};
 use contract::report::{PacketKind, ProcessEvent};
 use kernel::What;
-use scenario::application::traceback::is_warning;
+use scenario::application_readers::traceback::is_warning;
 use std::collections::BTreeMap;
 
 /// The page has the last lines that the programs printed, and this many characters of each.

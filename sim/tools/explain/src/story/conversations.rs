@@ -7,7 +7,7 @@ use crate::model::Run;
 use contract::report::TcpSegment;
 use kernel::What;
 use scenario::Mask;
-use scenario::application::wire::{self, Frame};
+use scenario::application_readers::wire::{self, Frame};
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
 

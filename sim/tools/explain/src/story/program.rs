@@ -8,7 +8,7 @@ use contract::Open;
 use contract::report::{PacketKind, ProcessEvent};
 use kernel::{CallWords, DiskCall, Operation, Target};
 use scenario::Mask;
-use scenario::application::traceback::{is_detail, is_warning, raised_at};
+use scenario::application_readers::traceback::{is_detail, is_warning, raised_at};
 use std::collections::BTreeSet;
 
 /// The shortest run of zeros in a name that is abbreviated.

@@ -5,7 +5,7 @@ use crate::model::{Deed, Run};
 use contract::report::ProcessEvent;
 use contract::{DiskError, Duration};
 use kernel::{Note, World};
-use scenario::application::traceback::is_warning;
+use scenario::application_readers::traceback::is_warning;
 use scenario::panics::{self, without_numbers};
 use std::cmp::Reverse;
 use std::collections::BTreeMap;

@@ -8,7 +8,7 @@ use contract::plan::Plan;
 use contract::report::{PacketKind, ProcessEvent, Style, TAG, TcpSegment, TimerView};
 use contract::{Fact, Payload};
 use kernel::{Discarded, DiskCall, FaultKind, Note, What};
-use scenario::application::traceback::is_warning;
+use scenario::application_readers::traceback::is_warning;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 

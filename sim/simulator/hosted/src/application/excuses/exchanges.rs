@@ -6,7 +6,7 @@ use super::{AFTERMATH, Effect};
 use crate::linux::{Control, Flow, SocketId};
 use contract::machine::Symptom;
 use contract::{Duration, Time};
-use scenario::application::wire::Protocol;
+use scenario::application_readers::wire::Protocol;
 use std::collections::{BTreeMap, VecDeque};
 
 /// No timeout is shorter.

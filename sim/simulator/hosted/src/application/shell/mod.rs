@@ -7,7 +7,7 @@
 #[cfg(test)]
 mod tests;
 
-use scenario::application::shell::{Chain, Form, List, Stage, parse};
+use scenario::application_readers::shell::{Chain, Form, List, Stage, parse};
 use std::collections::BTreeSet;
 
 /// A guard sends this signal to the command's shell, which then ends with the guard's exit code.

@@ -15,7 +15,7 @@ use contract::program::{FIRST_STEP_ID, Script, ScriptKind, TestTemplate, WORKING
 use contract::{Duration, Fact, Time, Value};
 use oracles::{Assertion, Facts};
 use plan::Plan;
-use scenario::application::traceback::{error_lines, error_shape};
+use scenario::application_readers::traceback::{error_lines, error_shape};
 use scenario::{Blame, CHECKED, Mask, Report, Tail};
 use std::ffi::CString;
 

@@ -1,6 +1,6 @@
 //! When faults put the promises of a simulated run at risk.
 
-use crate::application::final_checks::CHECKED;
+use crate::application_checks::final_checks::CHECKED;
 use crate::file::Scenario;
 use contract::history::COMPLETE;
 use contract::{Observed, Time};

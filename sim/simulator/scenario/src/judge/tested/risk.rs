@@ -2,7 +2,7 @@
 
 use super::Caveat;
 use super::count::is_default;
-use crate::application::lateness::Lateness;
+use crate::application_checks::lateness::Lateness;
 use crate::units::{counted, show_roughly};
 use contract::Duration;
 use serde::{Deserialize, Serialize};

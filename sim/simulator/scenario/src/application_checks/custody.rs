@@ -3,7 +3,7 @@
 //! The suspect is the last server that the id has reached. If that one was only called, its caller may be to blame
 //! instead, as a worker is that crashes before its `COMMIT`.
 
-use crate::application::handovers::Handover;
+use crate::application_readers::handovers::Handover;
 use crate::file::Scenario;
 use crate::programs::node_logs::{NodeLogs, node_of};
 use contract::plan::{Plan, RoleKind};

@@ -3,7 +3,7 @@
 //! It follows RFC 9110 on which methods are safe or idempotent, and payment providers on `Idempotency-Key`.
 
 use super::http::{HEADERS_MAX, take_chunks};
-use crate::application::handovers::step_ids;
+use crate::application_readers::handovers::step_ids;
 use crate::mask::Mask;
 use contract::program::OutsideService;
 use httparse::{EMPTY_HEADER, Header, Status};
