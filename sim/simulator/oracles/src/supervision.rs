@@ -6,8 +6,8 @@ use component::oracle::{Promises, Violation};
 use contract::{Observed, ProcessId};
 use std::collections::{BTreeMap, BTreeSet};
 
-/// The decisions of a supervisor that use up one of its restarts.
-const RESTARTS: [&str; 3] = ["restart_one", "restart_later", "restart_all"];
+/// The decisions of a supervisor that restart nothing. Any other counts against its limit, also one that is added later.
+const WITHOUT_RESTART: [&str; 2] = ["escalate", "give_up"];
 
 /// The oracle.
 #[derive(Clone, Debug, Default)]
@@ -115,7 +115,7 @@ impl Oracle for Supervision {
                     family.running.get(&watcher).ok_or_else(|| Self::invalid_fact(seen, "the watcher does not run"))?;
                 family.watchers.entry(path).or_default().insert(watcher, running.number);
             }
-            Fact::Decided { path, decision, now, times, within } if RESTARTS.contains(&&*decision) => {
+            Fact::Decided { path, decision, now, times, within } if !WITHOUT_RESTART.contains(&&*decision) => {
                 let parent = parent_of(&path);
                 let supervisor = family
                     .running
