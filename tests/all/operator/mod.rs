@@ -212,8 +212,11 @@ fn an_oversized_message_fails_the_run_whichever_oracles_are_named() {
 
 #[test]
 fn so_does_a_halt_for_an_oversized_log_entry() {
-    let verdict = Run::of(&format!("{BASE}knobs.store.entry = \"1MiB\"")).verdict;
-    assert_eq!(verdict.signature().unwrap(), "limits/SIZE: an entry is too long for the log");
+    for rewords in [0, 1] {
+        let knobs = format!("knobs.store.entry = \"1MiB\"\nknobs.store.rewords = {rewords}");
+        let verdict = Run::of(&format!("{BASE}{knobs}")).verdict;
+        assert_eq!(verdict.signature(), Some("limits/SIZE: an entry is too long for the log"), "{knobs}");
+    }
 }
 
 #[test]

@@ -25,6 +25,7 @@ config! {
         shards: u64 = count(1, 1..=9, "refused above 4"),
         cache: u64 = count(1, 1..=9, "panics above 4, on stored data"),
         entry: usize = bytes(0, 0..=2 << 20, "of an entry that it logs at the start"),
+        rewords: u64 = count(0, 0..=1, "1 to halt in its own words if that entry is refused"),
         files: usize = count(0, 0..=1_000, "files that it keeps open"),
         scratch: usize = bytes(0, 0..=1_000, "of a file that it deletes and writes again at each start"),
     }
@@ -44,7 +45,8 @@ impl Service for Store {
             return Err(Halt::new("set `shards` back to 1"));
         }
         if config.entry > 0 {
-            Log::open("store.log", ctx, |_: String| {})?.append(&"x".repeat(config.entry), ctx)?;
+            let appended = Log::open("store.log", ctx, |_: String| {})?.append(&"x".repeat(config.entry), ctx);
+            appended.map_err(|failure| if config.rewords == 1 { Halt::new("cannot log") } else { failure.into() })?;
         }
         let mut disk = ctx.disk();
         let file = disk.open("starts", Open::Create)?;

@@ -126,7 +126,10 @@ impl Halt {
     #[doc(hidden)]
     pub fn to_fact(&self) -> crate::Fact {
         let fact = crate::Fact::new("system.exit").with("reason", "halt").with("why", self.reason.as_str());
-        self.cause.into_iter().fold(fact, |fact, cause| fact.with("cause", cause.word()))
+        match self.cause {
+            Some(cause) => fact.with("cause", cause.word()),
+            None => fact,
+        }
     }
 }
 

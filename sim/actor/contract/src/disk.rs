@@ -159,6 +159,9 @@ pub trait Storage {
     /// Tells a story which entries of this log the next write holds. Only runs that are explained call the closure.
     #[doc(hidden)]
     fn narrate_entries(&mut self, _log: &'static str, _entries: &dyn Fn() -> Vec<String>) {}
+    /// Tells a simulator that a log has refused an entry for its size, which is then why this handler may halt.
+    #[doc(hidden)]
+    fn note_oversized_entry(&mut self) {}
 }
 
 /// The disk as actors use it: the calls of [`Storage`] and common combinations of them.

@@ -203,7 +203,7 @@ impl Segment {
     ) -> Result<Range<u64>, Failure> {
         // Most groups fit, and growing from nothing would copy them five times.
         let mut bytes = Vec::with_capacity(distance + 512);
-        let place = self.encode(distance, entries, &mut bytes)?;
+        let place = self.encode(distance, entries, &mut bytes).inspect_err(|it| note_refusal(it, disk))?;
         match self.health {
             Health::ReadOnly => return Err(Failure::Refused(DiskError::Io)),
             Health::Torn => disk.truncate(self.file, self.end).map_err(Failure::Refused)?,
@@ -418,7 +418,8 @@ impl Draft<'_, '_> {
             // Uses a separate write, so that a device that loses one write does not lose both.
             self.flush()?;
         }
-        let place = self.segment.encode(distance, entries, &mut self.buffer)?;
+        let place =
+            self.segment.encode(distance, entries, &mut self.buffer).inspect_err(|it| note_refusal(it, self.disk))?;
         self.disk.narrate_entries(self.segment.name.log, &|| entry_text::of_all(entries));
         self.segment.advance(self.segment.next + entries.len() as u64, place);
         if self.buffer.len() >= FLUSH_BYTES { self.flush() } else { Ok(()) }
@@ -449,5 +450,12 @@ pub(crate) fn create_new(path: &str, disk: &mut Disk<'_>) -> Result<File, DiskEr
             disk.open(path, Open::CreateNew)
         }
         other => other,
+    }
+}
+
+/// An actor may halt in its own words, so only the host can tell that this was the cause.
+fn note_refusal(failure: &Failure, disk: &mut Disk<'_>) {
+    if *failure == Failure::TooLong {
+        disk.note_oversized_entry();
     }
 }

@@ -299,6 +299,9 @@ impl ProcessHost<'_> {
 }
 
 impl Storage for ProcessHost<'_> {
+    fn note_oversized_entry(&mut self) {
+        self.world.lifecycles[self.process].oversized_in = Some(self.event);
+    }
     fn open(&mut self, path: &str, mode: Open) -> Result<File, DiskError> {
         self.detail(|| mark!("open", path = path, mode = format!("{mode:?}")));
         let process @ Process { handles, .. } = &self.world.processes[self.process];

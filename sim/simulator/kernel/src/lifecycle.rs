@@ -112,14 +112,18 @@ impl World {
     pub(crate) fn halt(&mut self, process: ProcessId, local: u64, halt: &Halt) {
         let incarnation = self.processes[process].incarnation;
         let record = Record::of_process(What::Halt, process, incarnation);
-        let event = self.trace.push(self.now, Record { cause: self.trace.events(), ..record });
+        let cause = self.trace.events();
+        let event = self.trace.push(self.now, Record { cause, ..record });
         if let Some(stop) = self.lifecycles[process].stop {
             self.emit_exit(process, local, event, Fact::new("system.exit").with("reason", stop.reason));
         } else {
             if self.trace.narrates() {
                 self.remark(halt.reason.clone());
             }
-            let fact = halt.to_fact();
+            let fact = match self.lifecycles[process].oversized_in == Some(cause) {
+                true => halt.clone().caused_by(contract::HaltCause::EntryTooLong).to_fact(),
+                false => halt.to_fact(),
+            };
             self.emit_exit(process, local, event, fact);
         }
         let mut wait = self.downtime(process);

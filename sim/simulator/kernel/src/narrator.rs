@@ -301,6 +301,9 @@ impl Machine for Narrator<'_, '_> {
 }
 
 impl Storage for Narrator<'_, '_> {
+    fn note_oversized_entry(&mut self) {
+        self.host.note_oversized_entry();
+    }
     fn narrate_entries(&mut self, log: &'static str, entries: &dyn Fn() -> Vec<String>) {
         if self.host.world.keeps_contents() {
             self.host.world.narrate(self.host.event, Note::Entries { log, entries: entries() });

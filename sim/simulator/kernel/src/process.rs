@@ -105,6 +105,8 @@ pub(crate) struct Lifecycle {
     pub exit: Option<Exit>,
     /// Why that incarnation halted, if it did.
     pub halt: Option<Arc<str>>,
+    /// The latest event in which a log has refused one of its entries as too long.
+    pub oversized_in: Option<u64>,
     /// The notices that the running incarnation has handled.
     pub notices: u32,
     /// When the last hung disk call of a single thread returns.

@@ -119,6 +119,9 @@ impl Storage for Scope<'_> {
     fn narrate_entries(&mut self, log: &'static str, entries: &dyn Fn() -> Vec<String>) {
         self.host.storage().narrate_entries(log, entries);
     }
+    fn note_oversized_entry(&mut self) {
+        self.host.storage().note_oversized_entry();
+    }
     fn open(&mut self, path: &str, mode: Open) -> Result<File, DiskError> {
         let file = self.path(path).and_then(|path| self.host.storage().open(&path, mode))?;
         self.tree.node(self.id).life.files.push(file);
