@@ -52,6 +52,11 @@ pub trait Cell: Send {
     fn waits(&self) -> Vec<Wait> {
         Vec::new()
     }
+    /// When the timers of a program expire, by its node's monotonic clock. Each comes with a number for its owner.
+    #[doc(hidden)]
+    fn timers(&self) -> Vec<(u64, crate::Time)> {
+        Vec::new()
+    }
     /// Whether the notice would have an effect now. If not, the host makes no event for it.
     #[doc(hidden)]
     fn wants(&self, _notice: Notice) -> bool {

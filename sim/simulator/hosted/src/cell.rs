@@ -43,7 +43,8 @@ impl Blueprint for Program {
             conditions: host.machine().map(|machine| machine.conditions()),
         };
         let state = RefCell::new(State::Recorded(Tape::default()));
-        let mut hosted = Hosted { boot, state, generation: 0, armed: None, awaits_healing: false };
+        let mut hosted =
+            Hosted { boot, state, generation: 0, armed: None, awaits_healing: false, awaits_relief: false };
         if self.0.kind == RoleKind::Workload || self.0.application().is_some_and(Application::takes_steps) {
             host.mark(Fact::new(oracles::convergence::BEGAN));
         }
@@ -187,8 +188,9 @@ struct Hosted {
     /// The generation of the latest alarm. Earlier alarms are ignored.
     generation: u32,
     armed: Option<Time>,
-    /// Every clone is asked about this, and must not be replayed for it.
+    /// Every clone is asked about these, and must not be replayed for them.
     awaits_healing: bool,
+    awaits_relief: bool,
 }
 
 impl Hosted {
@@ -212,6 +214,7 @@ impl Hosted {
             report_to(host, Report::SystemCalls(os.pace.calls()));
         }
         self.awaits_healing = os.wants(Notice::Healed);
+        self.awaits_relief = os.setup.capabilities.has_loader && os.wants(Notice::Relieved);
         let mut due = os.due();
         if let Some(end) = os.end.take() {
             ended(end, os, host)?;
@@ -317,11 +320,16 @@ impl Cell for Hosted {
         catch_unwind(AssertUnwindSafe(|| self.find_waits())).unwrap_or_default()
     }
 
+    fn timers(&self) -> Vec<(u64, Time)> {
+        self.state.borrow_mut().process(&self.boot).os().timers()
+    }
+
     fn wants(&self, notice: Notice) -> bool {
-        if notice == Notice::Healed {
-            return self.awaits_healing;
+        match notice {
+            Notice::Healed => self.awaits_healing,
+            Notice::Relieved => self.awaits_relief,
+            _ => self.state.borrow_mut().process(&self.boot).os().wants(notice),
         }
-        self.state.borrow_mut().process(&self.boot).os().wants(notice)
     }
 
     fn notify(&mut self, notice: Notice, host: &mut dyn Host) -> Result<(), Stop> {

@@ -53,13 +53,12 @@ fn build_executable(site: &Site<'_>, is_other: bool) -> Result<Arc<dyn Blueprint
     let role = site.directory.entries()[site.me.0 as usize].role;
     let spec = site.directory.program(role).and_then(|program| program.executable.as_ref());
     let spec = spec.ok_or_else(|| format!("`{role}` has nothing to run: add [program.{role}] with a `path`"))?;
-    let source = spec.other_path.as_ref().filter(|_| is_other).unwrap_or(&spec.path);
+    let chosen = if is_other { spec.other_build() } else { (**spec).clone() };
+    let source = &chosen.path.clone();
     let refusal = |why: &dyn std::fmt::Display| format!("cannot run `{}` as `{role}`: {why}", source.display());
     if spec.container.is_none() {
         executable::check(source).map_err(|why| refusal(&why))?;
     }
-    let mut chosen = (**spec).clone();
-    chosen.path.clone_from(source);
     let mut program = Executable::new(chosen, role).map_err(|error| refusal(&error))?;
     if spec.application.project.is_some() {
         program.mounts.mark_project();

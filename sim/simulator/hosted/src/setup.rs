@@ -9,7 +9,7 @@ use contract::disk::Disk;
 use contract::knobs::Knobs;
 use contract::plan::{self, RoleKind};
 use contract::program::{
-    Application, Checkpoints, Container, Contents, InitialFiles, Main, ProgramSpec, Start, directories_above,
+    Application, Checkpoints, Container, Contents, InitialFiles, Main, ProgramSpec, QUIET, Start, directories_above,
 };
 use contract::{DiskError, Halt, Host, Open, ProcessId};
 use scenario::application_readers::shell::plain_words;
@@ -19,8 +19,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::ffi::CString;
 use std::sync::Arc;
 
-/// With this program, a test template asks for a time without faults. Faults never pause, so it waits for their end.
-const STOP_FAULTS: (&str, &str) = (".stop-faults", "#!/bin/sh\nread line < /dev/healed\nexit 0\n");
+/// With this program, a test template asks for some seconds without faults.
+const STOP_FAULTS: &str = ".stop-faults";
 
 /// The main function of a process.
 pub(crate) type Entry = fn(&Setup) -> Result<(), String>;
@@ -264,12 +264,13 @@ impl Setup {
             self.args.push(c_string(&self.fill(arg)?)?);
         }
         let mut env = self.usual_env();
-        if self.application().is_some_and(|it| it.test_template.is_some())
+        if self.application().is_some_and(|it| it.is_beside_test_template)
             && self.container().is_none_or(|it| it.has_shell)
         {
-            let (path, script) = STOP_FAULTS;
-            env.insert("ANTITHESIS_STOP_FAULTS".to_owned(), format!("/{path}"));
-            self.files.insert(path.to_owned(), script.as_bytes().into());
+            let fact = format!(r#"{{"kind": "{QUIET}", "seconds": %d}}\n"#);
+            let script = format!("#!/bin/sh\nprintf '{fact}' \"${{1%.*}}\" >/dev/facts\n");
+            env.insert("ANTITHESIS_STOP_FAULTS".to_owned(), format!("/{STOP_FAULTS}"));
+            self.files.insert(STOP_FAULTS.to_owned(), script.as_bytes().into());
         }
         for (name, value) in &program.env {
             env.insert(name.clone(), self.fill(value)?);

@@ -83,8 +83,10 @@ pub(crate) enum Event {
     Poll,
     /// A pending crash of this process has waited long enough for an effect.
     CrashDeadline(ProcessId),
-    /// The pending crash at a crash point happens.
-    AimedCrash,
+    /// The pending fault at a point happens.
+    AimedFault,
+    /// A time without faults begins, which a program has asked for. It lasts for these nanoseconds.
+    QuietTime(u64),
     /// A deferred crash happens, between two effects of the current span.
     DeferredCrash {
         /// The victim.

@@ -36,6 +36,7 @@ impl World {
             self.repair(*node);
         }
         self.work.is_healed = true;
+        self.cut_effects();
         for process in 0..self.plan.processes.len() as u32 {
             self.notify(contract::ProcessId(process), Notice::Healed);
         }

@@ -13,6 +13,8 @@ pub(crate) enum Impact {
     DiskError,
     HungCall,
     FailedLookup,
+    /// An outside service has failed a request, or held its reply.
+    FailedRequest,
 }
 
 /// The true time up to which each impact has lasted, by its node and its slot.

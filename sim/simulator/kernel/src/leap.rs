@@ -3,15 +3,37 @@
 use crate::event::Event;
 use crate::queue::Revision;
 use crate::world::World;
-use contract::Duration;
 use contract::time::nanos;
+use contract::{Duration, ProcessId, Time};
 
 /// A timer that is due within this many nanoseconds still waits that long after a leap.
 const KEPT_WAIT: u64 = 10_000_000_000;
 /// Longer waits follow at once, in their order.
 const COMPRESSION: u64 = 10_000;
 
+/// A timer of a program.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct PendingTimer {
+    /// The program, and a number for its thread or descriptor.
+    pub owner: (ProcessId, u64),
+    /// When it expires, in true time.
+    pub due: Time,
+}
+
 impl World {
+    /// The timers of all programs that have yet to expire.
+    pub fn pending_timers(&self) -> Vec<PendingTimer> {
+        let mut all = Vec::new();
+        for (process, state) in (0..).map(ProcessId).zip(self.processes.iter()) {
+            let now = self.nodes[state.node].clock.monotonic(self.now);
+            let timers = state.cell.iter().flat_map(|cell| cell.timers()).filter(|(_, due)| *due > now);
+            all.extend(
+                timers.map(|(owner, due)| PendingTimer { owner: (process, owner), due: self.now() + due.since(now) }),
+            );
+        }
+        all
+    }
+
     /// Suspends every node for this long. All clocks go on.
     ///
     /// Timers then ring in the order in which they would have. If they all rang at once, a client would time out before

@@ -10,7 +10,8 @@
 //! | what only hosted programs use | `machine.rs`, `lifecycle.rs`, `tmpfs.rs` |
 //! | which faults exist | `fault/catalogue.rs` |
 //! | when a fault occurs, and what it does | `inject/mod.rs`, `inject/pace.rs` |
-//! | where the crashes of an application fall | `points/mod.rs` |
+//! | where the faults of an application fall | `points/mod.rs` |
+//! | for how long they last, and when none may begin | `outages.rs`, `inject/long.rs` |
 //! | what a power loss leaves | `disk/mod.rs` |
 //! | what reports learn about a run | `note.rs`, `narrator.rs` |
 //! | why a seed repeats its run | `draw.rs` |
@@ -44,6 +45,7 @@ pub mod note;
 pub mod operator;
 mod origin;
 mod orphans;
+mod outages;
 mod oversize;
 mod peek;
 mod points;
@@ -80,9 +82,11 @@ pub use disk::weakness::{Weakness, Weaknesses};
 pub use effect::{Cut, Effect, EffectKind, NextEffect};
 pub use fault::{Family, Fault, FaultCount, FaultKind, FaultSpec, FaultVariant, Scope, SlotKind};
 pub use fault_state::Decision;
+pub use leap::PendingTimer;
 pub use limits::HostLimits;
 pub use note::{Note, describe_notice};
 pub use origin::{Finder, Origin};
+pub use outages::LONG;
 pub use peek::{Clocks, Transit, Unsynced};
 pub use points::{PointCoverage, SEEDS_A_ROUND, SHARES, ids_in};
 pub use servers::DiskTemplates;

@@ -105,7 +105,8 @@ impl World {
         // The fact belongs to the event that `end` records, and must come before the exit.
         let fact = Fact::new("system.grace_expired").with("after_ms", stop.grace / 1_000_000);
         self.add_fact(process, self.now, self.trace.events() + 1, fact);
-        self.end(process, KILLED, self.downtime(process));
+        let downtime = self.downtime(process);
+        self.end(process, KILLED, downtime);
     }
 
     /// Ends a process that halted. Its supervisor will start it again.
@@ -147,8 +148,11 @@ impl World {
         self.add_fact(process, at, event, fact);
     }
 
-    fn downtime(&self, process: ProcessId) -> u64 {
+    /// How long a process that ends now stays down.
+    fn downtime(&mut self, process: ProcessId) -> u64 {
         let planned = self.lifecycles[process].stop.and_then(|stop| stop.down_for);
-        planned.filter(|_| self.faults.is_active()).unwrap_or_else(|| self.restart_wait(process))
+        let Some(planned) = planned.filter(|_| self.faults.is_active()) else { return self.restart_wait(process) };
+        self.work.outages.until = self.work.outages.until.max(self.now + planned);
+        planned
     }
 }

@@ -13,7 +13,7 @@ use crate::world::World;
 use contract::cell::Blueprint;
 use contract::disk::Storage;
 use contract::machine::{
-    Attributes, Claim, Conditions, DiskTiming, FaultId, InodeId, InodeMetadata, Machine, Symptom, Update,
+    Attributes, Claim, Conditions, DiskTiming, FaultId, InodeId, InodeMetadata, Machine, OutsideError, Symptom, Update,
 };
 use contract::time::nanos;
 use contract::{DiskError, Duration, File, Halt, ProcessId, Time, Wall};
@@ -200,6 +200,23 @@ impl Machine for ProcessHost<'_> {
 
     fn is_healed(&self) -> bool {
         self.world.work.is_healed
+    }
+
+    fn spend(&mut self, time: Duration) {
+        self.local += self.world.nodes[self.node].clock.true_span(nanos(time));
+    }
+
+    fn extra_steps(&self) -> u64 {
+        self.world.steps.extra_of(self.process)
+    }
+
+    fn outage_left(&self) -> Duration {
+        Duration::from_nanos(self.world.long_outage_left())
+    }
+
+    fn outside_error(&mut self) -> Option<(OutsideError, Duration)> {
+        let (error, until) = self.world.fail_request(self.node)?;
+        Some((error, Duration::from_nanos(until.saturating_sub(self.local))))
     }
 
     fn set_bookmark(&mut self, numbers: &[u64]) {

@@ -40,7 +40,7 @@ impl World {
         let slot = self.faults.add_slot();
         let mut once = FaultSpec { limit: 1, occurrences: None, ..spec };
         if let Some(fault) = once.fault_mut() {
-            (fault.after, fault.operations, fault.at_points) = (None, None, false);
+            (fault.after, fault.operations, fault.at_points, fault.is_long) = (None, None, false, false);
         }
         Arc::make_mut(&mut self.slots).push(once);
         self.begin_occurrence(slot);
@@ -53,10 +53,13 @@ impl World {
         for slot in 0..self.slots.len() {
             self.end_occurrence(slot);
         }
+        self.forget_ends();
         self.cancel_pending_crashes();
+        self.cancel_aimed_fault();
         for node in self.node_ids() {
             self.repair(node);
         }
+        self.cut_effects();
     }
 
     /// Lets the times of messages and disk calls vary from now on, even if the settings or healing made them exact.

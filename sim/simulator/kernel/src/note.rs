@@ -102,6 +102,9 @@ pub fn describe_notice(notice: Notice) -> &'static str {
         Notice::DiskRecovered => "sees its disk recover",
         Notice::Healed => "learns that the faults have ended",
         Notice::FinalCheck => "begins its final check",
+        Notice::ExtraStep => "is asked for an extra step",
+        Notice::Relieved => "learns that the fault is over",
+        Notice::KillChild => "loses a child process (SIGKILL)",
         _ => "gets a notice",
     }
 }

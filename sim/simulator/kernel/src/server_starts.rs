@@ -49,9 +49,10 @@ impl World {
 
     /// How long a process waits after a failure, if the supervisor's usual wait is `usual`.
     pub(crate) fn back_off(&mut self, process: ProcessId, usual: u64) -> u64 {
+        let outage_left = self.long_outage_left();
         let Some(servers) = &mut self.servers else { return usual };
         let Some(&it) = servers.loops.get(&process) else { return usual };
-        let wait = usual.max(servers.backoff(it, self.now));
+        let wait = usual.max(servers.backoff(it, self.now, outage_left));
         servers.loops.insert(process, RestartLoop { waited: it.waited.saturating_add(wait), ..it });
         wait
     }

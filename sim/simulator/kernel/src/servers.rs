@@ -68,7 +68,11 @@ impl Servers {
         }
     }
 
-    pub fn backoff(&self, it: RestartLoop, now: u64) -> u64 {
+    /// During a long outage the waits grow fast, but end with it.
+    pub fn backoff(&self, it: RestartLoop, now: u64, outage_left: u64) -> u64 {
+        if outage_left > 0 {
+            return it.waited.saturating_mul(3).min(outage_left);
+        }
         let is_isolated = it.isolated_failures >= ISOLATED_FAILURES;
         let grown = if is_isolated { it.waited.saturating_mul(3) } else { it.waited / 4 };
         match self.deadline {

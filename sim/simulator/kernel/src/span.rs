@@ -31,6 +31,12 @@ impl Span {
     pub(crate) fn draw(self, bits: u64) -> u64 {
         crate::draw::within(bits, nanos(self.least), nanos(self.most)).min(FOREVER)
     }
+    /// Like [`Span::draw`], with all octaves equally likely.
+    pub(crate) fn draw_logarithmically(self, bits: u64) -> u64 {
+        let (least, most) = (nanos(self.least).clamp(1, FOREVER), nanos(self.most).clamp(1, FOREVER));
+        let floor = least << (bits % u64::from((most / least).ilog2() + 1));
+        crate::draw::within(bits, floor, most.min(2 * floor))
+    }
     /// Lets an exact time vary by half in both directions. Leaves other spans as they are.
     pub fn loosen(&mut self) {
         if self.least == self.most {

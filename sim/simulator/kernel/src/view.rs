@@ -34,6 +34,11 @@ impl World {
         self.processes.get(process.0 as usize).is_some_and(|it| it.is_up() || it.busy_until >= self.now)
     }
 
+    /// When the latest incarnation of a process has started.
+    pub fn started(&self, process: ProcessId) -> Time {
+        Time(self.processes[process].started)
+    }
+
     /// An actor's state as text; `None` while it is down.
     pub fn inspect(&self, process: ProcessId) -> Option<String> {
         self.cell(process).map(Cell::inspect)
@@ -116,7 +121,10 @@ impl World {
         if decision.message {
             return Duration::ZERO;
         }
-        Duration::from_nanos(self.draw_occurrence(decision.slot as usize, decision.key as u32).lasts)
+        let drawn = || self.draw_occurrence(decision.slot as usize, decision.key as u32).lasts;
+        Duration::from_nanos(
+            self.work.outages.shortened.get(&(decision.slot, decision.key)).map_or_else(drawn, |it| *it),
+        )
     }
 
     /// For each fault slot, how often it occurred and how often it had an effect.

@@ -2,6 +2,7 @@
 
 use crate::bookmarks::Bookmarks;
 use crate::effect::Cut;
+use crate::outages::Outages;
 use crate::points::Points;
 use contract::history::{COMPLETE, Outcome};
 use contract::machine::Claim;
@@ -31,6 +32,7 @@ pub(crate) struct Work {
     pub cuts: BTreeMap<(u32, u64), Cut>,
     /// `None` unless a fault aims at crash points.
     pub points: Option<Box<Points>>,
+    pub outages: Outages,
     pub bookmarks: Bookmarks,
     pub claims: BTreeMap<Claim, Vec<ProcessId>>,
 }

@@ -259,7 +259,8 @@ impl World {
             Event::GraceOver { process, incarnation } => self.end_grace(process, incarnation),
             Event::OrphanTimer { process, incarnation } => self.fire_orphans(process, incarnation),
             Event::CrashDeadline(process) => self.run_overdue_crashes(process),
-            Event::AimedCrash => self.run_aimed_crash(),
+            Event::AimedFault => self.run_aimed_fault(),
+            Event::QuietTime(lasts) => self.begin_quiet_time(lasts),
             Event::Poll => self.poll_operator(),
             Event::DeferredCrash { process, incarnation, crash } => {
                 self.run_deferred_crash(process, incarnation, crash);

@@ -47,6 +47,20 @@ pub trait Machine {
     fn is_healed(&self) -> bool {
         false
     }
+    /// Lets time pass within the running handler, by the node's own clock.
+    fn spend(&mut self, _time: Duration) {}
+    /// How many steps this node is to take beyond its share of `limits.requests`.
+    fn extra_steps(&self) -> u64 {
+        0
+    }
+    /// How much longer a long outage will last at most; zero without one. It paces the simulator's own retries.
+    fn outage_left(&self) -> Duration {
+        Duration::ZERO
+    }
+    /// What the fault `outside_error` does to a request that has just reached this node, and for how much longer.
+    fn outside_error(&mut self) -> Option<(OutsideError, Duration)> {
+        None
+    }
     /// Whether others wait for this node to report that it is [healthy](crate::program::HEALTHY).
     fn is_awaited(&self) -> bool {
         false
@@ -92,6 +106,24 @@ pub enum Claim {
     SetupComplete,
     /// It has tried to connect to this node.
     CallerOf(ProcessId),
+}
+
+/// How an outside service fails.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum OutsideError {
+    /// It answers with 503, and nothing takes effect.
+    Unavailable,
+    /// It answers with 429, and nothing takes effect.
+    RateLimited,
+    /// The request takes effect, and gets 500.
+    FailsAfterEffect,
+    /// The request takes effect, and its reply waits for the end of the fault.
+    HoldsReply,
+}
+
+impl OutsideError {
+    /// In the order of the variants.
+    pub const ALL: [OutsideError; 4] = [Self::Unavailable, Self::RateLimited, Self::FailsAfterEffect, Self::HoldsReply];
 }
 
 /// What a program has met, and a fault may have caused.
@@ -186,4 +218,10 @@ pub enum Notice {
     Healed,
     /// The node should run its command `finally`, for the first time or again.
     FinalCheck,
+    /// [`Machine::extra_steps`] has grown.
+    ExtraStep,
+    /// The faults in force have ended before their time.
+    Relieved,
+    /// A child process is killed, as by the kernel for lack of memory.
+    KillChild,
 }

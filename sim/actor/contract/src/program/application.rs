@@ -11,6 +11,9 @@ pub const FIRST_STEP_ID: u64 = 7_000_000;
 /// The kind of the fact with which a node says that a long operation goes on. Faults keep pace with it as with a new one.
 pub const WORKING: &str = "system.working";
 
+/// The kind of the fact with which a program asks for a time without faults. Its field `seconds` says for how long.
+pub const QUIET: &str = "faults.quiet";
+
 /// The project and the shell commands of one role. The commands still have their placeholders.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[non_exhaustive]
@@ -56,6 +59,17 @@ pub struct FinalCheck {
     pub command: String,
     /// Whether the command prints the ids of the steps that have taken effect.
     pub lists_received: bool,
+    /// The schedule of a periodic job, if the command prints the ticks for which that has run.
+    pub ticks: Option<Ticks>,
+}
+
+/// The times at which a periodic job is due.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Ticks {
+    /// The time from one to the next.
+    pub every: Duration,
+    /// The first one since the Unix epoch.
+    pub offset: Duration,
 }
 
 /// The key `outside`.

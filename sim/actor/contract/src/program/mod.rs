@@ -6,7 +6,7 @@ mod image;
 mod start;
 mod test_template;
 
-pub use application::{Application, FIRST_STEP_ID, FinalCheck, Main, OutsideService, WORKING};
+pub use application::{Application, FIRST_STEP_ID, FinalCheck, Main, OutsideService, QUIET, Ticks, WORKING};
 pub use checkpoints::Checkpoints;
 pub use image::{Container, Image, Inode};
 pub use start::{HEALTHY, Start};
@@ -42,6 +42,9 @@ pub struct Executable {
     pub path: PathBuf,
     /// What they run during the fault `version_skew`.
     pub other_path: Option<PathBuf>,
+    pub other_command: Option<String>,
+    /// The key `other_image`.
+    pub other_container: Option<Container>,
     /// Further files and folders of this machine, by their paths on a node, which have no leading slash.
     pub mounts: BTreeMap<String, PathBuf>,
     /// The numbers of each step, with their bounds.
@@ -65,6 +68,8 @@ impl Executable {
             core: role.core,
             path,
             other_path: None,
+            other_command: None,
+            other_container: None,
             mounts: BTreeMap::new(),
             draws: BTreeMap::new(),
             sources: BTreeMap::new(),
@@ -74,6 +79,16 @@ impl Executable {
             aliases: Vec::new(),
             checkpoints: Checkpoints::default(),
         }
+    }
+
+    /// What the nodes run during the fault `version_skew`.
+    #[must_use]
+    pub fn other_build(&self) -> Executable {
+        let mut other = self.clone();
+        other.path = other.other_path.take().unwrap_or(other.path);
+        other.container = other.other_container.take().or(other.container);
+        other.application.main = other.other_command.take().map_or(other.application.main, Main::Command);
+        other
     }
 }
 

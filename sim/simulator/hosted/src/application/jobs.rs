@@ -13,6 +13,7 @@ use crate::setup::Command;
 use contract::history::{COMPLETE, INVOKE, Outcome};
 use contract::plan::RoleKind;
 use contract::program::{FIRST_STEP_ID, Main};
+use contract::time::nanos;
 use contract::{Duration, Fact, Time, Value};
 use scenario::application_readers::traceback::{error_lines, error_shape};
 use scenario::template::fill_step;
@@ -25,12 +26,18 @@ const FIRST_PAUSE: Duration = Duration::from_millis(100);
 const PAUSES: [u64; 4] = [1, 50, 150, 300];
 /// The waits after failed attempts, in milliseconds. The last one repeats.
 const STEP_WAITS: [u64; 5] = [100, 200, 500, 1_000, 2_000];
+/// During a long outage, the wait is this part of the time for which the steps have failed, because attempts are costly.
+const BACKOFF_PART: u32 = 3;
 
 #[derive(Default)]
 pub(super) struct Jobs {
     phase: Phase,
     /// How many steps in a row have found a server unavailable.
     outages: usize,
+    /// Since when no attempt at a step has succeeded.
+    failing_since: Option<Time>,
+    /// Whether the next attempt waits longer than usual, for the end of a long outage.
+    is_backing_off: bool,
     /// The scripts of a test template run beside each other, and so are no part of `phase`.
     scripts: Option<Box<Scripts>>,
 }
@@ -65,6 +72,10 @@ struct Attempt {
 impl Jobs {
     pub fn is_idle(&self) -> bool {
         matches!(self.phase, Phase::Idle) && self.scripts.as_ref().is_none_or(|it| it.is_idle())
+    }
+
+    pub fn is_backing_off(&self) -> bool {
+        self.is_backing_off
     }
 
     #[inline]
@@ -189,6 +200,28 @@ impl Jobs {
         }
     }
 
+    /// Takes the steps that the run has asked for since the node was done.
+    pub fn begin_extra_steps(&mut self, cx: &mut Context<'_>) {
+        cx.mark(Fact::new(oracles::convergence::BEGAN));
+        self.schedule_step(cx, Duration::ZERO);
+    }
+
+    pub fn stop_backing_off(&mut self, cx: &Context<'_>) {
+        if let Phase::Pause(at) | Phase::Waiting(_, at) = &mut self.phase {
+            *at = (*at).min(cx.now() + FIRST_PAUSE);
+        }
+        self.is_backing_off = false;
+    }
+
+    /// The wait after this many earlier failures.
+    fn back_off(&mut self, cx: &mut Context<'_>, failures: usize) -> Duration {
+        let (now, usual) = (cx.now(), wait_after(failures));
+        let grown = now.since(*self.failing_since.get_or_insert(now)) / BACKOFF_PART;
+        let left = Duration::from_nanos(cx.linux.outside().ask_machine(|machine| nanos(machine.outage_left())));
+        self.is_backing_off = grown.min(left) > usual;
+        grown.min(left).max(usual)
+    }
+
     /// Goes on where the previous incarnation has ended, if there was one.
     fn resume_steps(&mut self, cx: &mut Context<'_>) {
         let bookmark = cx.linux.outside().ask_machine_for_list(|machine| machine.bookmark().to_vec());
@@ -206,12 +239,16 @@ impl Jobs {
         match cx.steps.wait_for_step(&mut cx.linux, pause) {
             // A listed step that is late still gets an event of its own.
             Some(wait) => self.phase = Phase::Pause(cx.now() + wait.max(nth_wait(&PAUSES, 0))),
-            None => cx.mark(Fact::new("workload.done")),
+            None => {
+                self.is_backing_off = false;
+                cx.mark(Fact::new("workload.done"));
+            }
         }
     }
 
     /// Does what is due. If that starts an attempt, the current thread must load the returned command.
     pub fn advance(&mut self, cx: &mut Context<'_>) -> Option<Command> {
+        self.is_backing_off = false;
         let job = match std::mem::take(&mut self.phase) {
             Phase::Idle => return self.scripts.as_mut()?.advance(cx),
             Phase::Pause(_) => begin_step_job(cx),
@@ -266,7 +303,7 @@ impl Jobs {
             }
             (Job::Step { id, command, failures }, Some(status)) => {
                 cx.print(format!("stormproof: step {id} will be retried: {status}\n").as_bytes());
-                let at = cx.now() + wait_after(failures);
+                let at = cx.now() + self.back_off(cx, failures);
                 self.phase = Phase::Waiting(Job::Step { id, command, failures: failures + 1 }, at);
             }
         }
@@ -289,10 +326,12 @@ impl Jobs {
         let mut pause = nth_wait(&PAUSES, cx.linux.entropy().below(PAUSES.len()));
         // A new step takes its place, so that a server that never comes back stalls the run.
         if is_outage {
-            pause = wait_after(self.outages);
+            pause = self.back_off(cx, self.outages);
             self.outages += 1;
         } else {
-            self.outages = 0;
+            (self.outages, self.failing_since) = (0, None);
+            // Extra steps come in a burst.
+            pause = if cx.steps.beyond_share().is_some() { Duration::ZERO } else { pause };
         }
         self.schedule_step(cx, pause);
     }

@@ -106,6 +106,7 @@ impl Observer for Harness {
                 }
                 self.jobs.note_exit(process, exit);
             }
+            Observation::Killed => self.excuses.note_kill(cx),
             Observation::ProgramExited { exit, has_unfinished_child } => match exit {
                 Exit::Code(0) => endings::succeed(cx, has_unfinished_child),
                 _ => self.endings.exit_with_error(cx, exit),
@@ -139,6 +140,11 @@ impl Observer for Harness {
                 Some(service) => service.report_requests(cx),
                 None => self.jobs.schedule_final_check(cx),
             },
+            Observation::Notice(Notice::ExtraStep) => self.jobs.begin_extra_steps(cx),
+            Observation::Notice(Notice::Relieved) => match &mut self.service {
+                Some(service) => service.release_replies(cx, Time::MAX),
+                None => self.jobs.stop_backing_off(cx),
+            },
             Observation::Notice(_) => {}
         }
     }
@@ -166,7 +172,13 @@ impl Observer for Harness {
     }
 
     fn wants(&self, notice: Notice) -> bool {
-        notice == Notice::FinalCheck && self.jobs.is_idle()
+        match notice {
+            Notice::FinalCheck | Notice::ExtraStep => self.jobs.is_idle(),
+            Notice::Relieved => {
+                self.jobs.is_backing_off() || self.service.as_ref().is_some_and(|it| it.due().is_some())
+            }
+            _ => false,
+        }
     }
 
     fn boot(&mut self, linux: Control<'_>) -> Option<Command> {
@@ -175,11 +187,15 @@ impl Observer for Harness {
     }
 
     fn due(&self) -> Option<Time> {
-        self.jobs.due()
+        self.service.as_ref().map_or_else(|| self.jobs.due(), |service| service.due())
     }
 
     fn advance(&mut self, linux: Control<'_>) -> Option<Command> {
         let cx = &mut self.common.with(linux);
+        if let Some(service) = &mut self.service {
+            service.release_replies(cx, cx.now());
+            return None;
+        }
         self.jobs.advance(cx).map(|command| facts::with_sdk_variables(cx.setup, command))
     }
 
@@ -191,8 +207,9 @@ impl Observer for Harness {
         self.common.steps.next_line(&mut linux)
     }
 
-    fn serve(&mut self, connection: u64, input: Vec<u8>) -> Response {
-        self.service.as_mut().map_or_default(|service| service.answer(connection, input))
+    fn serve(&mut self, linux: Control<'_>, connection: u64, input: Vec<u8>) -> Response {
+        let cx = &mut self.common.with(linux);
+        self.service.as_mut().map_or_default(|service| service.answer(cx, connection, input))
     }
 
     fn takes_signal(&mut self, linux: Control<'_>, to: u32, signal: i32) -> bool {

@@ -102,10 +102,18 @@ impl Steps {
 
     /// Ends a step of an executable, and returns the wait for the next: `usual`, unless the scenario lists its time.
     pub fn wait_for_step(&mut self, linux: &mut Control<'_>, usual: Duration) -> Option<Duration> {
-        let nodes = self.setup.processes.iter().filter(|process| process.role == self.setup.role).count();
-        let has_more = self.begun - self.replaced < self.setup.requests.div_ceil(nodes as u64);
+        let has_more = match self.beyond_share() {
+            Some(taken) => taken < linux.outside().ask_machine(|machine| machine.extra_steps()),
+            None => true,
+        };
         let wait = self.time_to_step(linux, has_more, nanos(usual));
         (wait != NONE_LEFT).then(|| Duration::from_nanos(wait))
+    }
+
+    /// How many extra steps the node has taken; `None` until it has taken its share of `limits.requests`.
+    pub fn beyond_share(&self) -> Option<u64> {
+        let nodes = self.setup.processes.iter().filter(|process| process.role == self.setup.role).count();
+        (self.begun - self.replaced).checked_sub(self.setup.requests.div_ceil(nodes as u64))
     }
 
     pub fn draw_step(&mut self, linux: &mut Control<'_>) -> Drawn {

@@ -2,7 +2,7 @@
 
 use super::ids::{Handle, SocketId};
 use super::process::{Exit, Process};
-use super::{End, Os, stacks};
+use super::{End, Os, Response, stacks};
 use crate::mounts::HostFile;
 use crate::outside::{Outside, Random};
 use contract::{Duration, Time};
@@ -75,6 +75,11 @@ impl Control<'_> {
         for id in Vec::from_iter(self.0.processes.living().filter(|it| is_victim(it)).map(|it| it.id)) {
             self.end_process(id, Exit::Signal(libc::SIGKILL));
         }
+    }
+
+    /// Completes an unfinished response on a connection that the observer serves.
+    pub fn respond(&mut self, connection: u64, response: Response) {
+        self.0.respond(connection, response);
     }
 
     /// Ends the node.

@@ -7,6 +7,7 @@
 pub mod busy_wait;
 pub mod call;
 pub mod capabilities;
+mod child_kills;
 mod commands;
 mod control;
 mod credentials;
@@ -59,6 +60,7 @@ pub use files::{encoding, mapped, mounted, overlay, robust};
 pub use ids::{Handle, SocketId};
 pub(crate) use observer::{Flow, IoError, Observation, Observer, Problem, Response, SocketEvent, Transfer};
 pub(crate) use process::{Exit, Process};
+pub(crate) use time::READING_NANOS;
 
 /// This explanation gets a line of its own, because the first line of a failure is its signature in stored files.
 pub const SPIN_LIMIT: &str = "this is a limit of the simulator, and the program may be correct: \
@@ -230,6 +232,7 @@ impl Os {
     /// Ends a turn. Returns whether the program has ended in it.
     #[inline]
     pub fn conclude(&mut self) -> bool {
+        self.spend_readings();
         self.pace.end_turn(self.outside.now);
         if let Some(End::Succeeded | End::Failed(_)) = self.end {
             self.close_all();
@@ -249,7 +252,11 @@ impl Os {
     /// so it must not allocate, panic or use a thread-local variable.
     #[inline(always)]
     pub fn quick_clock(&mut self) -> Option<libc::timespec> {
-        if self.pace.count_quick_reading() { Some(call::timespec(self.monotonic())) } else { None }
+        if !self.pace.count_quick_reading() {
+            return None;
+        }
+        self.take_readings(1);
+        Some(call::timespec(self.monotonic()))
     }
 
     /// Gives up a call that has waited, because its thread has ended or will begin it again.
@@ -262,6 +269,7 @@ impl Os {
 
     #[inline]
     pub fn attempt(&mut self, call: &mut Call, syscall: &Syscall<'_>) -> Next {
+        self.spend_readings();
         if let Syscall::Library(operation) = *syscall {
             return Next::Return(self.library_call(operation));
         }
@@ -323,7 +331,9 @@ impl Os {
             self.restore_mask();
         }
         self.check_limits();
-        self.proceed(call, syscall, result, self.outside.now != before)
+        // A reading of a clock is too short to let another thread in.
+        let took_time = self.outside.now != before && !matches!(syscall, Syscall::Time(_));
+        self.proceed(call, syscall, result, took_time)
     }
 
     #[cold]

@@ -37,7 +37,7 @@ pub(crate) trait Observer: Send {
     /// Supplies the next line of the device [`FEED`](crate::abi::FEED).
     fn feed(&mut self, linux: Control<'_>) -> Result<Vec<u8>, Stop>;
     /// Answers the new bytes of a connection, on a node whose ports it serves.
-    fn serve(&mut self, connection: u64, input: Vec<u8>) -> Response;
+    fn serve(&mut self, linux: Control<'_>, connection: u64, input: Vec<u8>) -> Response;
     /// Whether it takes a signal that the current process sends to another, as a tracer may.
     fn takes_signal(&mut self, linux: Control<'_>, to: u32, signal: i32) -> bool;
 }
@@ -55,6 +55,8 @@ pub(crate) enum Observation {
         is_auxiliary: bool,
         exit: Exit,
     },
+    /// A fault is about to kill the current process, and no other.
+    Killed,
     /// The node's own program is over. The observer must [end](Control::end) the node.
     ProgramExited {
         exit: Exit,
@@ -190,6 +192,8 @@ pub(crate) struct Flow {
 pub(crate) struct Response {
     pub bytes: Vec<u8>,
     pub closes: bool,
+    /// Whether more will follow through [`Control::respond`], so that the end of the input does not close the connection.
+    pub is_unfinished: bool,
 }
 
 /// The observer, and what it has yet to hear.

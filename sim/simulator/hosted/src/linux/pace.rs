@@ -1,4 +1,4 @@
-//! Makes virtual time advance although computing takes none: a program that polls or never pauses must sleep.
+//! Makes virtual time advance although computing takes next to none: a program that polls or never pauses must sleep.
 
 use crate::outside::Random;
 use contract::{Duration, Time};

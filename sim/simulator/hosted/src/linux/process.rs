@@ -10,6 +10,7 @@ use crate::abi::signal::SignalInfo;
 use crate::abi::{STACK, THREADS_MAX};
 use crate::outside::Random;
 use crate::setup::{Command, Setup};
+use contract::Time;
 use libc::{RLIM_INFINITY, rlimit};
 use std::sync::Arc;
 
@@ -20,6 +21,7 @@ const USUAL_FIRST_ID: u32 = 100;
 const FIRST_IDS: usize = 30_000;
 /// Linux's usual soft limit of descriptors, and its `fs.nr_open`.
 const DESCRIPTORS: rlimit = rlimit { rlim_cur: 1024, rlim_max: 1 << 20 };
+const SHELLS: [&str; 7] = ["ash", "bash", "dash", "ksh", "mksh", "sh", "zsh"];
 
 pub(crate) struct Process {
     pub id: u32,
@@ -48,6 +50,8 @@ pub(crate) struct Process {
     pub switches: Switches,
     /// Whether it descends from a process that the observer has started beside the node's own program.
     pub is_auxiliary: bool,
+    /// When a thread of its executable has last run.
+    pub ran_at: Time,
 }
 
 /// The attributes that `prctl` turns on and off.
@@ -111,6 +115,7 @@ impl Process {
             descriptors: Table::default(),
             working: Location { path: setup.working_directory().to_owned(), is_removed: false },
             is_auxiliary: false,
+            ran_at: Time::ZERO,
             umask: 0o022,
             signals: Signals::default(),
             orphan_signal: 0,
@@ -123,6 +128,10 @@ impl Process {
     /// The name of its executable, without the folder.
     pub fn program(&self) -> &str {
         self.started_as.rsplit('/').next().unwrap_or_default()
+    }
+
+    pub fn is_shell(&self) -> bool {
+        SHELLS.contains(&self.command.path.rsplit('/').next().unwrap_or_default())
     }
 
     /// Every descriptor that the process opens is below this limit.

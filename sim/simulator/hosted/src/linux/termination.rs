@@ -13,8 +13,6 @@ use std::collections::BTreeSet;
 
 /// How long a launcher has to pass the signal on, so that its server does not get it twice.
 const PATIENCE: Duration = Duration::from_millis(100);
-/// These run a trap only after the command in the foreground has ended.
-const SHELLS: [&str; 7] = ["ash", "bash", "dash", "ksh", "mksh", "sh", "zsh"];
 
 /// A planned stop in progress.
 pub(super) struct Termination {
@@ -107,14 +105,15 @@ impl Os {
         missed.filter(|it| !it.is_auxiliary && is_abandoned(self, it) && !self.is_filter(it)).last().map(|it| it.id)
     }
 
-    /// Whether the parent is a shell that has survived the signal, and has done nothing about its children.
+    /// Whether the parent is a shell that has survived the signal, and has done nothing about its children. A shell
+    /// runs a trap only after the command in the foreground has ended.
     fn has_idle_shell(&self, child: &Process) -> bool {
         let (Some(termination), Ok(parent)) = (&self.termination, self.processes.find(child.parent)) else {
             return false;
         };
         termination.signalled.contains(&parent.id)
             && !termination.managers.contains(&parent.id)
-            && SHELLS.contains(&parent.command.path.rsplit('/').next().unwrap_or_default())
+            && parent.is_shell()
             && self.threads.of(parent.id).all(|it| self.threads.wait_of(it) != Some(Wait::Stall))
     }
 

@@ -161,6 +161,11 @@ impl Threads {
         if let State::Waiting { on, .. } = self[thread].state { Some(on) } else { None }
     }
 
+    /// When the wait of a thread ends by itself.
+    pub fn until(&self, thread: ThreadId) -> Option<Time> {
+        if let State::Waiting { until, .. } = self[thread].state { until } else { None }
+    }
+
     pub fn living(&self) -> impl Iterator<Item = ThreadId> {
         (0..self.all.len()).map(ThreadId).filter(|thread| !self.has_ended(*thread))
     }

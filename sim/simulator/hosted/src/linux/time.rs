@@ -12,6 +12,9 @@ use contract::{Duration, Time};
 
 /// What the monotonic clock shows when the node starts. Programs subtract from an `Instant`.
 const UPTIME: Duration = Duration::from_secs(1_000_000);
+/// A reading of a clock takes this long, so that each is later than the one before. Linux needs a fortieth of it, but
+/// computing takes no time here, and .NET times a loop until its clock has moved by a microsecond.
+pub const READING_NANOS: u64 = 1_000;
 /// The first number that names no clock.
 const UNKNOWN_CLOCKS: i32 = libc::CLOCK_TAI + 1;
 
@@ -34,6 +37,9 @@ pub struct Clock {
     timers: Vec<Handle>,
     has_wall_deadlines: bool,
     last_counter: u64,
+    /// The nanoseconds that all readings have taken, and those of them that the host has yet to hear of.
+    spent: u64,
+    unreported: u64,
 }
 
 impl Clock {
@@ -61,10 +67,37 @@ impl Os {
             libc::CLOCK_REALTIME | libc::CLOCK_REALTIME_COARSE | libc::CLOCK_TAI => {
                 Duration::from_nanos(self.outside.wall().0.max(0) as u64)
             }
-            // Computing takes no virtual time.
-            ..0 | libc::CLOCK_PROCESS_CPUTIME_ID | libc::CLOCK_THREAD_CPUTIME_ID => Duration::ZERO,
+            // Other computing takes no virtual time.
+            ..0 | libc::CLOCK_PROCESS_CPUTIME_ID | libc::CLOCK_THREAD_CPUTIME_ID => {
+                Duration::from_nanos(self.clock.spent)
+            }
             _ => self.monotonic(),
         }
+    }
+
+    /// Lets the time of these readings pass. It may run in guest mode.
+    #[inline(always)]
+    pub fn take_readings(&mut self, count: u32) {
+        let time = u64::from(count).wrapping_mul(READING_NANOS);
+        self.outside.now.0 = self.outside.now.0.saturating_add(time);
+        self.clock.spent = self.clock.spent.wrapping_add(time);
+        self.clock.unreported = self.clock.unreported.wrapping_add(time);
+    }
+
+    /// Tells the host of that time. Call it before any effect, so that no peer hears of a reading before it was made.
+    #[inline]
+    pub fn spend_readings(&mut self) {
+        if self.clock.unreported > 0 {
+            let time = Duration::from_nanos(std::mem::take(&mut self.clock.unreported));
+            self.outside.tell_machine(|machine| machine.spend(time));
+        }
+    }
+
+    /// Reads a clock for the program.
+    fn reading(&mut self, clock: i32) -> Duration {
+        self.take_readings(1);
+        self.spend_readings();
+        self.clock(clock)
     }
 
     #[inline]
@@ -82,15 +115,15 @@ impl Os {
     pub(super) fn time_call(&mut self, call: &mut Call, operation: TimeCall<'_>) -> Reply {
         match operation {
             TimeCall::Read { clock: UNKNOWN_CLOCKS.., .. } => return errno(libc::EINVAL),
-            TimeCall::Read { clock, into } => into.write(timespec(self.clock(clock)))?,
+            TimeCall::Read { clock, into } => into.write(timespec(self.reading(clock)))?,
             TimeCall::Resolution { into } => into.write_optional(timespec(Duration::from_nanos(1)))?,
             TimeCall::TimeOfDay { into, zone } => {
-                let libc::timespec { tv_sec, tv_nsec } = timespec(self.clock(libc::CLOCK_REALTIME));
+                let libc::timespec { tv_sec, tv_nsec } = timespec(self.reading(libc::CLOCK_REALTIME));
                 into.write_optional(libc::timeval { tv_sec, tv_usec: tv_nsec / 1_000 })?;
                 zone.write_optional([0; 2])?;
             }
             TimeCall::Seconds { into } => {
-                let seconds = self.clock(libc::CLOCK_REALTIME).as_secs();
+                let seconds = self.reading(libc::CLOCK_REALTIME).as_secs();
                 into.write_optional(seconds)?;
                 return Ok(seconds as usize);
             }
@@ -175,8 +208,21 @@ impl Os {
         }
     }
 
-    pub(super) fn next_expiry(&self) -> Option<Time> {
+    fn expiries(&self) -> impl Iterator<Item = Option<Time>> {
         let due = |handle| if let Object::Timer(timer) = &self.descriptors[handle].object { timer.due } else { None };
-        self.clock.timers.iter().copied().filter_map(due).min()
+        self.clock.timers.iter().copied().map(due)
+    }
+
+    pub(super) fn next_expiry(&self) -> Option<Time> {
+        self.expiries().flatten().min()
+    }
+
+    /// When the waits, `timerfd`s and alarms of the programs end, each with a number for its owner.
+    pub fn timers(&self) -> Vec<(u64, Time)> {
+        let waits = self.threads.living().map(|it| (self.threads[it].number, self.threads.until(it)));
+        let alarms = self.processes.iter().map(|process| (process.id, process.signals.alarm));
+        let all =
+            waits.chain(alarms).map(|(owner, due)| (u64::from(owner), due)).chain((1 << 32..).zip(self.expiries()));
+        all.filter_map(|(owner, due)| Some((owner, due?))).collect()
     }
 }

@@ -142,6 +142,7 @@ impl Os {
             Notice::Continued => self.outside.conditions.has_quirks && self.threads.count() > 0,
             Notice::ClockSet => self.outside.conditions.has_quirks && self.clock.has_wall_deadlines(),
             Notice::DiskRecovered => true,
+            Notice::KillChild => self.child_to_kill().is_some(),
             Notice::Healed => self.descriptors.awaits_healing(),
             _ => self.attached.get().is_some_and(|observer| observer.wants(notice)),
         }
@@ -162,6 +163,7 @@ impl Os {
                 self.follow_wall_clock();
                 self.threads.wake(|on, until| matches!(on, Wait::Futex { .. } | Wait::Time) && until.is_some());
             }
+            Notice::KillChild => self.kill_child(),
             Notice::Continued => {}
             _ => self.observe(Observation::Notice(notice)),
         }

@@ -168,7 +168,7 @@ pub struct Outside {
     pub tape: Tape,
     /// How many entries have been replayed.
     replayed: usize,
-    /// The node's monotonic clock. Within a turn only disk calls advance it.
+    /// The node's monotonic clock. Within a turn only disk calls and readings of it advance it.
     pub now: Time,
     /// For the choices of the simulated Linux.
     pub random: Random,
@@ -257,7 +257,8 @@ impl Outside {
 
     #[inline]
     pub fn begin(&mut self, now: Time, input: &Input) {
-        self.now = now;
+        // A real host knows nothing of the time that readings have taken.
+        self.now = self.now.max(now);
         if self.host.get().is_some() {
             self.tape.push(Entry::Turn { now, input: input.clone() });
         }

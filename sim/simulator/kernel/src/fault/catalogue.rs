@@ -361,6 +361,11 @@ catalogue! {
         chance_ppm: 1_000_000,
         amount: Span::millis(1, 20),
     }
+    /// The target, an outside service, fails its next request and all others for `lasts`. Each occurrence draws how.
+    OutsideError("outside_error", Family::Process) {
+        about: "an outside service refuses requests, fails after taking effect, or holds its replies",
+        lasts: Span::millis(100, 10_000),
+    }
 }
 
 #[cfg(test)]

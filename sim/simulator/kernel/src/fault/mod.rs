@@ -67,9 +67,27 @@ impl FaultKind {
         self.entry().damages
     }
 
-    /// All kinds but those that change which machines there are, and so suit only a system with machines to spare.
+    /// Whether it stops a node, cuts it off or takes its disk away for as long as it lasts.
+    pub fn is_outage(self) -> bool {
+        use FaultKind as F;
+        matches!(self, F::ProcessCrash | F::PowerLoss | F::Pause | F::Zombie | F::DiskFull | F::OutsideError)
+            || self.is_partition()
+    }
+
+    /// Whether it kills processes, which then start again.
+    pub fn is_crash(self) -> bool {
+        matches!(self, FaultKind::ProcessCrash | FaultKind::PowerLoss)
+    }
+
+    /// Whether it cuts links.
+    pub fn is_partition(self) -> bool {
+        matches!(self, FaultKind::Partition | FaultKind::OneWayPartition | FaultKind::PartialPartition)
+    }
+
+    /// All kinds but those that need machines to spare, or an outside service.
     pub fn on_fixed_machines() -> impl Iterator<Item = FaultKind> {
-        Self::ALL.into_iter().filter(|kind| !matches!(kind, FaultKind::NodeJoin | FaultKind::NodeLeave))
+        use FaultKind as F;
+        Self::ALL.into_iter().filter(|kind| !matches!(kind, F::NodeJoin | F::NodeLeave | F::OutsideError))
     }
 
     /// The kind with that name.
@@ -87,6 +105,7 @@ impl FaultKind {
             operations: None,
             before: None,
             at_points: false,
+            is_long: false,
             peers: Vec::new(),
             chance_ppm,
             amount,

@@ -57,9 +57,12 @@ pub struct Fault {
     pub operations: Option<RangeInclusive<u64>>,
     /// The effect that a crash waits for. Otherwise each occurrence draws that.
     pub before: Option<NextEffect>,
-    /// Whether a crash has no schedule, and comes at the distinct points at which its victim works on a client's step.
+    /// Whether it has no schedule, and comes at the distinct points at which its victim works on a client's step.
     /// The number of an occurrence then names its point and its step.
     pub at_points: bool,
+    /// Whether it has no schedule, and the driver [begins](crate::World::begin_long) each occurrence. These take turns
+    /// among the targets, and all octaves of [`FaultSpec::lasts`] are equally likely.
+    pub is_long: bool,
     /// The other ends of a link fault; empty means all other nodes.
     pub peers: Vec<NodeId>,
     /// Probability per message or disk operation inside an occurrence, in parts per million.
@@ -113,6 +116,11 @@ impl FaultSpec {
     /// See [`Fault::at_points`].
     pub fn aims_at_points(&self) -> bool {
         self.fault().is_some_and(|fault| fault.at_points)
+    }
+
+    /// See [`Fault::is_long`].
+    pub fn is_long(&self) -> bool {
+        self.fault().is_some_and(|fault| fault.is_long)
     }
 
     /// Whether it occurs once, at a fixed time, as a fault with `at` does.

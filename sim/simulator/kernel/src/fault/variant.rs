@@ -41,6 +41,7 @@ variants! {
     Sigterm(ProcessCrash, "sigterm"): "a process is asked to stop, and is killed unless it does within 10 s",
     Unreachable(Partition, "unreachable"): "a node is cut off, and connections to it fail with EHOSTUNREACH",
     Stays(VersionSkew, "stays"): "a node runs another build for good, and the other targets follow when the faults end",
+    Child(ProcessCrash, "child"): "only the child process that ran last is killed, if the program has any",
 }
 
 impl FaultKind {

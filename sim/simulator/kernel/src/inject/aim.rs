@@ -1,7 +1,7 @@
 //! Aims the faults of an application at its work. Each restart is costly, so a run can afford only a few.
 
 use super::Occurrence;
-use crate::fault::{Family, Fault, FaultKind};
+use crate::fault::{Family, Fault};
 use crate::work::Ration;
 use crate::world::World;
 use contract::NodeId;
@@ -30,7 +30,7 @@ impl World {
         let Some(spent) = self.work.spent_rations.as_ref().filter(|_| self.is_rationed(occurrence.slot)) else {
             return true;
         };
-        let ration = if matches!(fault.kind, FaultKind::ProcessCrash | FaultKind::PowerLoss) {
+        let ration = if fault.kind.is_crash() {
             let is_free = |node: NodeId| {
                 let is_awaited =
                     self.topology.on(node).iter().any(|it| !self.lifecycles[*it].pending_crashes.is_empty());

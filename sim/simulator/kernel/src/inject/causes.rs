@@ -81,7 +81,7 @@ fn ends_processes(impact: Impact, spec: &FaultSpec) -> bool {
         // A process may well exit on such an error.
         Impact::Exit | Impact::DiskError => true,
         Impact::Occurrence => spec.fault().is_none_or(|it| matches!(it.kind, NodeLeave | ProcessLoss | VersionSkew)),
-        Impact::HungCall | Impact::FailedLookup => false,
+        Impact::HungCall | Impact::FailedLookup | Impact::FailedRequest => false,
     }
 }
 

@@ -9,10 +9,12 @@ use super::Occurrence;
 use crate::effect::{Cut, NextEffect};
 use crate::event::{DeferredCrash, Event};
 use crate::fault::{Fault, FaultKind, FaultVariant, Scope};
+use crate::impacts::Impact;
 use crate::process::PendingCrash;
 use crate::span::FOREVER;
 use crate::world::World;
 use contract::ProcessId;
+use contract::machine::Notice;
 use rand_core::Rng;
 
 /// A deferred crash happens before one of this many next effects.
@@ -48,7 +50,7 @@ impl World {
         } else if is_deferred || awaits_restart {
             self.defer(victim, crash, self.deferral_max(fault, occurrence));
         } else {
-            self.hit(victim, crash);
+            self.hit(slot, victim, lasts);
         }
     }
 
@@ -145,7 +147,7 @@ impl World {
     fn run_pending_crashes(&mut self, victim: ProcessId, is_selected: impl Fn(&PendingCrash) -> bool) {
         for pending in std::mem::take(&mut self.lifecycles[victim].pending_crashes) {
             if is_selected(&pending) && self.can_hit(victim, pending.crash) {
-                self.hit(victim, pending.crash);
+                self.hit(pending.crash.slot as usize, victim, pending.crash.down_for);
             } else {
                 self.lifecycles[victim].pending_crashes.push(pending);
             }
@@ -160,19 +162,29 @@ impl World {
         self.processes[victim].is_up() && !is_redundant
     }
 
-    fn hit(&mut self, victim: ProcessId, crash: DeferredCrash) {
-        let slot = crash.slot as usize;
-        if crash.power {
-            self.lose_power(slot, self.topology.node_of(victim), crash.down_for);
+    /// Carries out a crash of this slot now.
+    pub(super) fn hit(&mut self, slot: usize, victim: ProcessId, down_for: u64) {
+        if self.is_variant(slot, FaultVariant::Child) && self.wants(victim, Notice::KillChild) {
+            self.faults.fired(slot);
+            self.faults.impacts.record(slot, self.topology.node_of(victim), Impact::Exit, self.now);
+            return self.notify(victim, Notice::KillChild);
+        }
+        self.note_effect(slot, down_for);
+        if self.slots[slot].injects(FaultKind::PowerLoss) {
+            self.lose_power(slot, self.topology.node_of(victim), down_for);
         } else if self.is_sigterm(slot) {
-            self.terminate(slot, victim, crash.down_for);
+            self.terminate(slot, victim, down_for);
         } else {
-            self.kill(slot, victim, crash.down_for);
+            self.kill(slot, victim, down_for);
         }
     }
 
     fn is_sigterm(&self, slot: usize) -> bool {
-        self.slots[slot].fault().is_some_and(|fault| fault.variant == Some(FaultVariant::Sigterm))
+        self.is_variant(slot, FaultVariant::Sigterm)
+    }
+
+    fn is_variant(&self, slot: usize, variant: FaultVariant) -> bool {
+        self.slots[slot].fault().is_some_and(|fault| fault.variant == Some(variant))
     }
 
     /// The effect before which the crash of this decision came, if it waited for one.

@@ -10,7 +10,9 @@ mod aim;
 mod causes;
 mod crash;
 pub mod disk;
+mod long;
 mod network;
+mod outside;
 mod pace;
 mod points;
 mod process;
@@ -25,6 +27,7 @@ use crate::net::LinkEffect;
 use crate::note::Note;
 use crate::operator::Task;
 use crate::process::GRACE;
+use crate::span::FOREVER;
 use crate::trace::{Record, What};
 use crate::world::World;
 use contract::{Duration, NodeId, ProcessId};
@@ -79,7 +82,7 @@ impl World {
         for (slot, spec) in Arc::clone(&self.slots).iter().enumerate() {
             if spec.targets.is_empty() || spec.limit == 0 {
                 continue;
-            } else if spec.aims_at_points() {
+            } else if spec.aims_at_points() || spec.is_long() {
                 self.watch_points(slot);
                 continue;
             }
@@ -101,8 +104,15 @@ impl World {
     }
 
     pub(crate) fn begin_if_due(&mut self, slot: usize) {
-        if self.faults.due(slot) == self.now && !self.hold_fault(slot) {
-            self.begin_occurrence(slot);
+        if self.faults.due(slot) != self.now || self.hold_fault(slot) {
+            return;
+        } else if !self.is_quiet() {
+            return self.begin_occurrence(slot);
+        }
+        // Each slot counts its time anew, or all would begin together.
+        let (spec, quiet_until) = (&self.slots[slot], self.work.outages.quiet_until);
+        if quiet_until < FOREVER {
+            self.schedule_occurrence(slot, quiet_until + if spec.is_timed() { 0 } else { self.first_due(slot) });
         }
     }
 
@@ -154,13 +164,35 @@ impl World {
         self.record_begin(&occurrence, &victims);
         for target in victims {
             // Each victim gets a clone of the stream, so that a whole zone has the same clock jump, for example.
-            let occurrence = &mut Occurrence { target, ..occurrence.clone() };
-            match fault.variant {
-                Some(variant) => self.apply_variant(variant, fault, occurrence),
-                None => self.apply(fault, occurrence),
-            }
+            self.strike(fault, &mut Occurrence { target, ..occurrence.clone() });
         }
         self.queue.push(self.now + occurrence.lasts, Event::EndOccurrence(occurrence.slot as u32));
+    }
+
+    /// Begins an occurrence of a slot that has no schedule. A crash hits `victim` at once.
+    fn begin_unscheduled(&mut self, mut occurrence: Occurrence, number: u32, victim: ProcessId) {
+        let Occurrence { slot, target, lasts, .. } = occurrence;
+        let slots = Arc::clone(&self.slots);
+        let fault = slots[slot].fault().expect("every action has a schedule");
+        self.faults.begin_numbered(slot, number);
+        self.record_begin(&occurrence, &[target]);
+        if fault.kind.is_crash() {
+            self.hit(slot, victim, lasts)
+        } else {
+            self.strike(fault, &mut occurrence)
+        }
+        self.queue.push(self.now + lasts, Event::EndOccurrence(slot as u32));
+    }
+
+    fn strike(&mut self, fault: &Fault, occurrence: &mut Occurrence) {
+        // These wait for their moment.
+        if !fault.kind.is_crash() && fault.kind != FaultKind::OutsideError {
+            self.note_effect(occurrence.slot, occurrence.lasts);
+        }
+        match fault.variant {
+            Some(variant) => self.apply_variant(variant, fault, occurrence),
+            None => self.apply(fault, occurrence),
+        }
     }
 
     fn begin_action(&mut self, occurrence: Occurrence) {
@@ -202,6 +234,7 @@ impl World {
             F::NodeJoin => self.join(slot, target),
             F::NodeLeave => self.leave(slot, target),
             F::OtherUsers => self.split_users(occurrence),
+            F::OutsideError => self.break_service(occurrence),
             F::SlowMachine => {
                 self.slow_receiver(fault, occurrence);
                 self.affect_disk(DiskEffect::Slow, fault, occurrence);
@@ -270,7 +303,7 @@ impl World {
                 self.partition(fault, occurrence);
             }
             FaultVariant::DnsFailure => {} // Each lookup asks whether its node is a victim.
-            FaultVariant::Sigterm => self.inject_crash(fault, occurrence),
+            FaultVariant::Sigterm | FaultVariant::Child => self.inject_crash(fault, occurrence),
             FaultVariant::Stays => self.change_builds(occurrence.slot, occurrence.target),
         }
     }
@@ -348,6 +381,9 @@ impl World {
     pub(crate) fn draw_occurrence(&self, slot: usize, number: u32) -> Occurrence {
         let spec = &self.slots[slot];
         let mut rng = self.occurrence_stream(slot, number);
+        if spec.is_long() {
+            return self.draw_long(slot, number, rng);
+        }
         let lasts = spec.lasts.draw(rng.next_u64());
         let gap = spec.every.draw(rng.next_u64());
         let target = spec.targets[index(rng.next_u64(), spec.targets.len())];

@@ -5,12 +5,13 @@
 //! message of a client counts as one, so that programs that record none get the same. Without clients, each fact does.
 
 use crate::draw::{Identity, Purpose, within};
+use crate::event::Event;
 use crate::fault::FaultKind;
 use crate::work::is_success;
 use crate::world::World;
 use contract::history::{COMPLETE, INVOKE, Outcome};
 use contract::plan::RoleKind;
-use contract::program::WORKING;
+use contract::program::{QUIET, WORKING};
 use contract::{Fact, NodeId, ProcessId};
 
 /// A hastened occurrence begins within `2^n` nanoseconds of its operation, with `n` between these: 65 µs to 67 ms.
@@ -55,6 +56,9 @@ impl World {
         } else if fact.kind == WORKING {
             self.keep_pace(at.max(self.now), None);
             self.follow_own_step(process);
+        } else if fact.kind == QUIET {
+            let lasts = fact.number("seconds").unwrap_or(0).saturating_mul(1_000_000_000);
+            self.queue.push(at.max(self.now), Event::QuietTime(lasts));
         } else if fact.kind == COMPLETE {
             if let Some(id) = fact.number("id") {
                 self.work.undisturbed.remove(&id);

@@ -2,6 +2,7 @@
 //!
 //! A restart of an executable is costly, and one at a random time mostly follows an idle poll. So a fault with
 //! [`Fault::at_points`](crate::Fault::at_points) has no schedule, and crashes at most once at each point instead.
+//! Pauses and partitions aim in the same way, and a long fault waits for one point.
 //!
 //! | question | answer in |
 //! |---|---|
@@ -19,7 +20,7 @@ pub use text::ids_in;
 pub(crate) use trail::{Deed, Harm, Sighting, Trail};
 
 use crate::effect::Cut;
-use contract::ProcessId;
+use contract::{NodeId, ProcessId};
 use std::collections::BTreeMap;
 
 /// A shorter id could be a port, a size or a process id.
@@ -33,8 +34,9 @@ pub(crate) struct Points {
     pub steps: Steps,
     pub trails: BTreeMap<ProcessId, Trail>,
     pub choice: Choice,
-    /// The crash whose effect lies later in a handler that has already run.
-    pub pending: Option<AimedCrash>,
+    /// The fault whose effect lies later in a handler that has already run.
+    pub pending: Option<AimedFault>,
+    pub awaited: Option<AwaitedPoint>,
     /// The id of the step that the victim of each crash held, by the slot and the key of its decision.
     pub held: BTreeMap<(u32, u64), u64>,
     /// No crash comes up to this time, because the faults were held or the previous victim was down.
@@ -42,12 +44,27 @@ pub(crate) struct Points {
 }
 
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct AimedCrash {
+pub(crate) struct AimedFault {
     pub victim: ProcessId,
     pub incarnation: u32,
     pub slot: usize,
+    pub number: u32,
     pub sighting: Sighting,
     pub cut: Option<Cut>,
+    /// Whether it undoes the rest of the handler.
+    pub is_fatal: bool,
+    /// Whether it has yet to wait for what the victim has sent to arrive, so that it loses the reply.
+    pub awaits_arrival: bool,
+}
+
+/// A long fault that waits for its victim to come to a point.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct AwaitedPoint {
+    pub slot: usize,
+    pub number: u32,
+    pub node: NodeId,
+    /// How many points it has yet to let pass.
+    pub skipped: u64,
 }
 
 /// One operation of a client.
@@ -69,7 +86,12 @@ pub(crate) struct Steps {
 impl Points {
     pub fn new(seed: u64) -> Points {
         let (steps, trails, held) = Default::default();
-        Points { steps, trails, held, choice: Choice::new(seed), pending: None, rests_until: 0 }
+        Points { steps, trails, held, choice: Choice::new(seed), pending: None, awaited: None, rests_until: 0 }
+    }
+
+    /// Whether a pending crash undoes what this process does now.
+    pub fn is_doomed(&self, process: ProcessId) -> bool {
+        self.pending.is_some_and(|fault| fault.victim == process && fault.is_fatal)
     }
 }
 

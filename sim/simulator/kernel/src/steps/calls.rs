@@ -4,6 +4,7 @@ use super::{OpenStep, Step, StepState};
 use crate::draw::{Identity, Purpose};
 use crate::syscall::ProcessHost;
 use crate::world::World;
+use contract::machine::Notice;
 use contract::step::{NextStep, Steps};
 use contract::{Duration, ProcessId, Time};
 use std::collections::BTreeMap;
@@ -31,6 +32,27 @@ impl World {
         self.steps.taken.get_or_insert_default();
     }
 
+    /// Leaves the steps from here on out of the record, because the driver asks for them in every run.
+    pub fn close_step_record(&mut self) {
+        self.steps.is_closed = true;
+    }
+
+    /// Asks a program for further steps. It hears of them unless it is down or busy, so remind it with a count of 0.
+    pub fn request_steps(&mut self, process: ProcessId, count: u64) {
+        *self.steps.extra.entry(process).or_default() += count;
+        self.notify(process, Notice::ExtraStep);
+    }
+
+    /// How many further steps all programs were asked for.
+    pub fn extra_steps(&self) -> u64 {
+        self.steps.extra.values().sum()
+    }
+
+    /// The latest time of a listed step.
+    pub fn last_listed_step(&self) -> Option<Time> {
+        self.steps.listed.as_ref()?.values().flatten().filter_map(|step| step.at).max()
+    }
+
     /// The recorded steps, in the order in which they began.
     pub fn taken_steps(&self) -> &[Step] {
         self.steps.taken.as_deref().unwrap_or_default()
@@ -43,7 +65,11 @@ impl Steps for ProcessHost<'_> {
         if steps.listed.is_none() {
             return NextStep::Any;
         }
-        let Some(step) = steps.listed_step(self.process, steps.begun_by(self.process)) else { return NextStep::Done };
+        let nth = steps.begun_by(self.process);
+        let Some(step) = steps.listed_step(self.process, nth) else {
+            let extra = steps.id_after_list(self.process, nth);
+            return extra.map_or(NextStep::Done, |id| NextStep::Listed { id, wait: Some(Duration::ZERO) });
+        };
         let wait = step.at.map(|at| Duration::from_nanos(at.0.saturating_sub(self.local)));
         NextStep::Listed { id: step.id, wait }
     }
@@ -51,14 +77,15 @@ impl Steps for ProcessHost<'_> {
     fn begin(&mut self) -> u64 {
         let World { steps, topology, .. } = &mut *self.world;
         let nth = steps.begun_by(self.process);
-        let id = steps.listed_step(self.process, nth).map_or(nth as u64, |step| step.id);
+        let listed = steps.listed_step(self.process, nth).map(|step| step.id);
+        let id = listed.or_else(|| steps.id_after_list(self.process, nth)).unwrap_or(nth as u64);
         steps.begun.insert(self.process, nth + 1);
         steps.end(self.process);
         if steps.listed.is_some() || steps.taken.is_some() {
-            let taken = steps.taken.as_ref().map_or(0, Vec::len);
+            let taken = steps.taken.as_ref().filter(|_| !steps.is_closed).map(Vec::len);
             steps.open.push(OpenStep { process: self.process, nth, taken, draws: 0 });
         }
-        if let Some(taken) = &mut steps.taken {
+        if let Some(taken) = steps.taken.as_mut().filter(|_| !steps.is_closed) {
             let process = topology.on(self.node).iter().position(|it| *it == self.process).unwrap_or(0);
             taken.push(Step { at: Some(Time(self.local)), ..Step::new(self.node, process, id) });
         }
@@ -81,8 +108,8 @@ impl Steps for ProcessHost<'_> {
 
     fn describe(&mut self, words: &str) {
         let StepState { open, taken: Some(taken), .. } = &mut self.world.steps else { return };
-        if let Some(open) = open.iter().find(|open| open.process == self.process) {
-            words.clone_into(&mut taken[open.taken].words);
+        if let Some(index) = open.iter().find(|open| open.process == self.process).and_then(|open| open.taken) {
+            words.clone_into(&mut taken[index].words);
         }
     }
 

@@ -39,6 +39,10 @@ pub(crate) struct StepState {
     listed: Option<Arc<BTreeMap<ProcessId, Vec<Step>>>>,
     /// How many steps each process has begun.
     begun: BTreeMap<ProcessId, usize>,
+    /// How many steps each process is to take beyond its own, or beyond its list.
+    extra: BTreeMap<ProcessId, u64>,
+    /// Whether further steps are left out of `taken`.
+    is_closed: bool,
     /// `None` unless the steps are recorded.
     taken: Option<Vec<Step>>,
     /// The steps in progress, as far as they are listed or recorded.
@@ -55,13 +59,24 @@ struct OpenStep {
     /// Its index among the steps of its process.
     nth: usize,
     /// Its index in [`StepState::taken`].
-    taken: usize,
+    taken: Option<usize>,
     draws: usize,
 }
 
 impl StepState {
     fn listed_step(&self, process: ProcessId, nth: usize) -> Option<&Step> {
         self.listed.as_ref()?.get(&process)?.get(nth)
+    }
+
+    pub fn extra_of(&self, process: ProcessId) -> u64 {
+        self.extra.get(&process).copied().unwrap_or(0)
+    }
+
+    /// The id of a step that follows the list, if that many extra steps were asked for.
+    fn id_after_list(&self, process: ProcessId, nth: usize) -> Option<u64> {
+        let list = self.listed.as_ref()?.get(&process).map_or(&[][..], Vec::as_slice);
+        let beyond = nth.checked_sub(list.len())? as u64;
+        (beyond < self.extra_of(process)).then(|| list.last().map_or(0, |last| last.id + 1) + beyond)
     }
 
     fn begun_by(&self, process: ProcessId) -> usize {
@@ -82,7 +97,7 @@ impl StepState {
         if let Some(step) = self.listed_step(process, nth) {
             drawn = step.draws.get(draws).map_or(0, |listed| most.min(*listed));
         }
-        if let Some(all) = &mut self.taken {
+        if let Some((all, taken)) = self.taken.as_mut().zip(taken) {
             all[taken].draws.push(drawn);
         }
         drawn

@@ -15,13 +15,15 @@ pub(super) fn extend(run: &mut Engine) -> Remaining {
     let (activity, limits, now) = (&run.judge.activity, &run.scenario.limits, run.world.now());
     let Some(healed) = run.healed_at().filter(|_| !run.world.is_idle()) else { return Remaining::None };
     let Some(progress) = run.judge.slowest_client() else { return Remaining::None };
-    if activity.successes > limits.requests.saturating_mul(SUCCESSES_A_REQUEST) {
+    if activity.successes > limits.requests.saturating_mul(SUCCESSES_A_REQUEST).saturating_add(run.world.extra_steps())
+    {
         let is_advancing = progress > healed && now.since(progress) < limits.liveness / 2;
         return if is_advancing { Remaining::TooLittle } else { Remaining::None };
     }
     // A script of a test template shows no progress until it ends.
     let script = run.scenario.applications().find(|it| it.test_template.is_some()).map(|it| it.timeout);
-    let usual = progress.max(healed) + limits.liveness + script.unwrap_or_default();
+    let listed = run.world.last_listed_step().unwrap_or(healed);
+    let usual = progress.max(healed).max(listed) + limits.liveness + script.unwrap_or_default();
     let deadline = match activity.first_success {
         _ if !run.scenario.kind.has_steps() => usual,
         // A restart takes as long as the first start did.

@@ -6,13 +6,18 @@
 //! | module | subject |
 //! |---|---|
 //! | `storm` | ends the faults once they have met the work |
+//! | `windows` | begins long faults, one at a time, and checks the recovery from each |
 //! | `deadline` | gives healed programs time while they make progress |
 //! | `watch`, `watch_plan` | follow a healed application for hours |
-//! | `rounds` | asks the nodes to run `finally` |
+//! | `landings` | chooses the moments for which a watch wakes the system |
+//! | `rounds`, `extra_steps` | ask the nodes to run `finally`, and to take further steps |
 
 mod deadline;
+mod extra_steps;
+mod landings;
 mod rounds;
 pub(crate) mod schedule;
 mod storm;
 mod watch;
 pub(crate) mod watch_plan;
+mod windows;

@@ -5,7 +5,7 @@ use crate::engine::Engine;
 use contract::{Duration, Time};
 
 /// A node that was down or has crashed is asked again after this time.
-const REMINDER: Duration = Duration::from_secs(1);
+pub(super) const REMINDER: Duration = Duration::from_secs(1);
 
 /// The round that some node has yet to finish, if there is one.
 #[derive(Clone, Default)]

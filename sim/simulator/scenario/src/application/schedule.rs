@@ -1,6 +1,7 @@
 //! The phases of a run with executables, which follow their work instead of fixed limits.
 
 use super::deadline;
+use super::extra_steps::ExtraSteps;
 use super::rounds::Rounds;
 use super::storm::Storm;
 use super::watch::Watch;
@@ -14,18 +15,21 @@ use crate::file::Scenario;
 pub(crate) struct FollowsWork {
     storm: Storm,
     rounds: Rounds,
+    steps: ExtraSteps,
     watch: Option<Watch>,
 }
 
 impl FollowsWork {
     pub fn new(scenario: &Scenario, drawn: &Drawn) -> FollowsWork {
-        FollowsWork { storm: Storm::new(scenario, drawn), rounds: Rounds::default(), watch: None }
+        let steps = ExtraSteps::new(scenario, &drawn.plan);
+        FollowsWork { storm: Storm::new(scenario, drawn), rounds: Rounds::default(), steps, watch: None }
     }
 }
 
 impl Schedule for FollowsWork {
     fn is_storm_over(&mut self, run: &mut Engine, _: bool) -> bool {
-        self.storm.is_over(run, &mut self.rounds)
+        self.steps.remind(run);
+        self.storm.is_over(run, &mut self.rounds, &mut self.steps)
     }
 
     fn note_healing(&mut self) {
@@ -33,12 +37,13 @@ impl Schedule for FollowsWork {
     }
 
     fn after_healing(&mut self, run: &mut Engine, is_time_up: bool) -> Remaining {
+        self.steps.remind(run);
         if self.watch.is_none() && self.is_worth_watching(run) {
-            self.watch = Some(Watch::new(run));
+            self.watch = Some(Watch::new(run, &self.steps));
             run.alarm = run.later_alarm();
         }
         match &mut self.watch {
-            Some(watch) => watch.go_on(run, &mut self.rounds),
+            Some(watch) => watch.go_on(run, &mut self.rounds, &mut self.steps),
             None if is_time_up => deadline::extend(run),
             None => Remaining::Some,
         }

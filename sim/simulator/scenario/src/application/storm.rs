@@ -2,17 +2,21 @@
 //!
 //! A client is done when its requests are accepted, but a worker may take them much later. So the faults go on while
 //! acknowledged jobs are outstanding, with a new ration whenever the workers make progress. A lost job is outstanding for
-//! ever, so they also end after half of `limits.safety` without progress.
+//! ever, so they also end after half of `limits.safety` without progress. Those in force then last to
+//! their ends.
 
 use super::deadline;
+use super::extra_steps::ExtraSteps;
 use super::rounds::Rounds;
+use super::windows::Windows;
 use crate::application_checks::final_checks::Standing;
+use crate::draw::liveness::{AT_THE_END, Check};
 use crate::draw::setup::Drawn;
-use crate::engine::{Engine, Phase};
+use crate::engine::{Engine, Phase, SLICE};
 use crate::file::application::PACE;
 use crate::file::{Scenario, ScenarioKind};
 use contract::{Duration, Time};
-use kernel::FaultKind;
+use kernel::World;
 
 /// The first list is made this long after the last step.
 const FIRST_LIST: Duration = Duration::from_secs(1);
@@ -22,6 +26,8 @@ const LIST_GAP: Duration = Duration::from_secs(2);
 const FRUITLESS_CRASHES: u64 = 3;
 /// The time of one more run is granted for this many crashes, because the restarts are not the program's idea.
 const CRASHES_A_RUN: u64 = 5;
+/// The most quiet time that does not count towards `limits.safety`. A program may ask for more again and again.
+const QUIET_MAX: Duration = Duration::from_secs(3_600);
 
 /// The state of the safety phase.
 #[derive(Clone)]
@@ -47,6 +53,22 @@ pub(super) struct Storm {
     /// The progress for which the faults got their latest ration.
     rationed_at: Option<Time>,
     next_list: Option<Time>,
+    /// The steps that follow the usual ones at once.
+    burst: u64,
+    /// The time without faults so far, and when it was last counted.
+    quiet: (Duration, Time),
+    /// The length of the next quiet time for a script that gets nowhere under faults.
+    next_gap: Duration,
+    stage: Stage,
+}
+
+#[derive(Clone)]
+enum Stage {
+    Beginning,
+    Long(Windows),
+    Usual,
+    /// No fault begins any more, and some are still in force.
+    Ending,
 }
 
 impl Storm {
@@ -65,6 +87,10 @@ impl Storm {
             clients_done: None,
             rationed_at: None,
             next_list: None,
+            burst: scenario.burst(drawn.seed),
+            quiet: Default::default(),
+            next_gap: PACE,
+            stage: Stage::Beginning,
         }
     }
 
@@ -73,14 +99,56 @@ impl Storm {
     }
 
     /// Whether the faults end now. May also move their deadline.
-    pub fn is_over(&mut self, run: &mut Engine, rounds: &mut Rounds) -> bool {
+    pub fn is_over(&mut self, run: &mut Engine, rounds: &mut Rounds, steps: &mut ExtraSteps) -> bool {
+        if matches!(self.stage, Stage::Beginning) {
+            self.stage = Windows::of(run).map_or(Stage::Usual, Stage::Long);
+        }
         let now = run.world.now();
+        let is_spent = match &mut self.stage {
+            Stage::Long(windows) => {
+                run.phase = Phase::Storm(now + self.length.max(SLICE));
+                windows.go_on(run, rounds, steps, self.length);
+                let is_over = windows.is_over();
+                is_over && (now >= self.script_times(run).2 || run.world.is_idle())
+            }
+            Stage::Ending => false,
+            Stage::Beginning | Stage::Usual => self.are_faults_spent(run, rounds, steps),
+        };
+        if is_spent {
+            self.stage = Stage::Ending;
+            wind_down(run);
+        }
+        if run.is_over() || !matches!(self.stage, Stage::Ending) {
+            return false;
+        }
+        rounds.finish(run);
+        let Some(end) = run.world.faults_end() else { return true };
+        run.phase = Phase::Storm(end.max(now + SLICE));
+        run.pass_idle_time(end);
+        false
+    }
+
+    /// When the faults count their times from, when all scripted ones have begun, and when they have ended.
+    fn script_times(&self, run: &Engine) -> (Time, Time, Time) {
         let first_success = run.judge.activity.first_success;
         let begin = first_success.filter(|_| run.scenario.holds_faults(run.seed)).unwrap_or(Time::ZERO);
         let (begun, ended) =
             self.script.map_or((Time::ZERO, Time::ZERO), |(begun, ended)| (begin + begun, begin + ended));
-        let mut deadline = (if self.is_held { begin } else { Time::ZERO }) + self.length;
-        if self.is_held && first_success.is_none() {
+        (begin, begun, ended)
+    }
+
+    /// Whether no further fault should begin.
+    fn are_faults_spent(&mut self, run: &mut Engine, rounds: &mut Rounds, steps: &mut ExtraSteps) -> bool {
+        let now = run.world.now();
+        let passed = if run.world.is_quiet() { now.since(self.quiet.1) } else { Duration::ZERO };
+        self.quiet = ((self.quiet.0 + passed).min(QUIET_MAX), now);
+        if self.burst > 0 && run.judge.are_clients_done() && steps.takers(run) > 0 {
+            steps.request(run, std::mem::take(&mut self.burst));
+            run.alarm = run.later_alarm();
+        }
+        let (begin, begun, ended) = self.script_times(run);
+        let mut deadline = (if self.is_held { begin } else { Time::ZERO }) + self.length + self.quiet.0;
+        if self.is_held && run.judge.activity.first_success.is_none() {
             deadline = deadline.max(deadline::to_start(run, Time::ZERO));
         } else if begun >= deadline {
             deadline = ended;
@@ -99,7 +167,7 @@ impl Storm {
         let listed = rounds.finish(run);
         let progress = run.judge.activity.latest.max(run.judge.final_checks.news_at);
         if progress > self.progress.0 {
-            self.progress = (progress, crashes(run));
+            (self.progress, self.next_gap) = ((progress, crashes(run)), PACE);
         }
         // An operator also works on an idle system.
         if run.world.operator().is_some() && now < Time::ZERO + run.scenario.kind.pace(self.length) {
@@ -113,7 +181,20 @@ impl Storm {
             self.next_list = Some(now);
             rounds.begin(run);
         }
-        self.has_steps && self.have_steps_stalled(run)
+        self.has_steps && self.have_steps_stalled(run) && !self.grants_quiet_time(run)
+    }
+
+    /// A script of a test template shows no progress until it ends. So it gets ever longer times without faults, after
+    /// which they resume.
+    fn grants_quiet_time(&mut self, run: &mut Engine) -> bool {
+        let is_script = run.scenario.kind == ScenarioKind::TestTemplate && run.judge.activity.first_success.is_some();
+        if !is_script || run.world.is_healing_awaited() || self.quiet.0 >= QUIET_MAX {
+            return false;
+        }
+        let until = run.world.now() + self.next_gap;
+        run.world.keep_quiet_until(until);
+        (self.progress, self.next_gap) = ((until, crashes(run)), 2 * self.next_gap);
+        true
     }
 
     /// Whether the faults end although steps are left, because these no longer succeed.
@@ -150,7 +231,17 @@ impl Storm {
     }
 }
 
+/// Lets no further fault begin.
+fn wind_down(run: &mut Engine) {
+    run.act_on_world(World::wind_faults_down);
+    if run.world.faults_end().is_some() {
+        run.alarm = run.later_alarm();
+        // The last copy must still find the faults in force, to keep them outside its core.
+        let last = run.checks.pop_back().filter(|check| check.at == AT_THE_END);
+        run.checks = last.into_iter().map(|check| Check { at: run.world.now(), ..check }).collect();
+    }
+}
+
 fn crashes(run: &Engine) -> u64 {
-    let is_crash = |kind: FaultKind| matches!(kind, FaultKind::ProcessCrash | FaultKind::PowerLoss);
-    run.world.fault_counts().iter().filter(|(kind, _)| is_crash(*kind)).map(|(_, count)| count.fired).sum()
+    run.world.fault_counts().iter().filter(|(kind, _)| kind.is_crash()).map(|(_, count)| count.fired).sum()
 }

@@ -1,16 +1,20 @@
 //! Watches a healed application until it is done, and then for hours: a queue may deliver a job again long after a crash.
 
+use super::extra_steps::ExtraSteps;
+use super::landings::Landings;
 use super::rounds::Rounds;
 use super::watch_plan::{AWAKE, Next, Outlook, WatchPlan};
-use crate::application_checks::final_checks::Standing;
+use crate::application_checks::final_checks::{EXTRA_STEPS_REMEDY, Standing};
+use crate::application_checks::storage;
 use crate::engine::route::WatchMode;
 use crate::engine::schedule::{Milestone, Remaining, WatchState};
 use crate::engine::{End, Engine, Phase, SLICE};
 use crate::file::application::SETTLE;
 use crate::finding::{Finding, FindingKind};
-use crate::judge::tested::{WATCHING_SEEDS, Watched};
+use crate::judge::tested::Watched;
+use crate::programs::node_logs::node_of;
 use crate::units::{counted, show_roughly};
-use contract::{Duration, Time};
+use contract::{Duration, NodeId, ProcessId, Time};
 
 /// The state of the watch.
 #[derive(Clone)]
@@ -21,10 +25,20 @@ pub(super) struct Watch {
     is_done: bool,
     /// When a look first found something to do after an earlier one had not.
     reopened_at: Time,
+    /// The latest look at which the latest step was overdue.
+    overdue_at: Option<Time>,
+    /// Whether the latest step that is done was so in time.
+    is_prompt: bool,
     /// Whether a run without faults has shown that the jobs take less than one waking time.
     has_quick_jobs: bool,
     /// How many of the route's changes of mode have been made.
     changes: usize,
+    /// The time that the system has run before its latest leap.
+    awake: Duration,
+    /// Where the first leap has ended.
+    first_landing: Option<Time>,
+    /// How many steps it has asked for, and how many nodes take each.
+    steps: (u64, u64),
 }
 
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -32,8 +46,9 @@ enum Wait {
     Look(Time),
     Rest(Time),
     Round,
-    /// The next slice is empty, and ends with the first leap to this time, unless the route has a change of mode.
-    FirstLeap(Time),
+    Step,
+    /// The next slice is empty, and ends with the first leap, unless the route has a change of mode.
+    FirstLeap(Time, Time),
     /// The next slice is empty, and ends with the decision on a relapse.
     Relapse,
     Nothing,
@@ -42,52 +57,61 @@ enum Wait {
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Ending {
     Planned,
-    Skipped,
     /// A list has shown a violation.
     Wrong,
 }
 
 impl Watch {
-    pub fn new(run: &Engine) -> Watch {
+    pub fn new(run: &Engine, steps: &ExtraSteps) -> Watch {
         let (scenario, now) = (&run.scenario, run.world.now());
-        // A stored run must show its failure, and a control run must be comparable.
-        let is_full = run.seed.is_multiple_of(WATCHING_SEEDS)
-            || scenario.stores_a_run()
-            || run.route.is_control
-            || !run.judge.final_checks.are_open();
-        let mode = if is_full { WatchMode::Full } else { WatchMode::SkipIfIdle };
-        let limits = &scenario.options.limits;
-        let (length, calls) = (limits.watch.unwrap_or(scenario.kind.usual_watch()), run.judge.logs.system_calls());
+        let length = scenario.options.limits.watch.unwrap_or(scenario.kind.usual_watch());
+        let wall = run.world.clocks(NodeId(0)).map_or(0, |clocks| clocks.wall.0 - clocks.wall_ahead);
+        let date = Duration::from_nanos(wall.cast_unsigned().saturating_sub(now.0));
+        let landings = Landings::new(run.seed, date, now, length, run.judge.final_checks.ticks());
+        let (takers, calls) = (steps.takers(run) as u64, run.judge.logs.system_calls());
         Watch {
-            plan: WatchPlan::new(mode, now, length, scenario.limits.liveness, calls),
-            waits_for: Wait::Look(now + limits.settle.unwrap_or(SETTLE)),
+            plan: WatchPlan::new(now, length, scenario.limits.liveness, takers > 0, landings, calls),
+            waits_for: Wait::Look(now + settle(run)),
             is_done: false,
             reopened_at: now,
+            overdue_at: None,
+            is_prompt: false,
             has_quick_jobs: false,
             changes: 0,
+            awake: Duration::ZERO,
+            first_landing: None,
+            steps: (0, takers),
         }
     }
 
     pub fn state(&self) -> WatchState {
         let next = match self.waits_for {
-            Wait::FirstLeap(_) => Some(Milestone::FirstLeap),
+            Wait::FirstLeap(..) => Some(Milestone::FirstLeap),
             Wait::Relapse => Some(Milestone::Relapse),
             _ => None,
         };
-        let WatchPlan { began, leaps, .. } = self.plan;
-        WatchState { began, leaps, is_control_cheaper: self.plan.is_control_cheaper(), next }
+        let WatchPlan { leaps, step, .. } = self.plan;
+        // Watchdogs have short timeouts, so a system that has worked after one leap does not mind them.
+        let is_suspect = leaps == 1 || (!self.is_done && step.is_some_and(|step| step.leaps == 1));
+        let suspect_landing = self.first_landing.filter(|_| is_suspect);
+        WatchState { leaps, suspect_landing, is_control_cheaper: self.plan.is_control_cheaper(), next }
     }
 
     /// Ends a slice of the liveness phase.
-    pub fn go_on(&mut self, run: &mut Engine, rounds: &mut Rounds) -> Remaining {
-        let now = run.world.now();
+    pub fn go_on(&mut self, run: &mut Engine, rounds: &mut Rounds, steps: &mut ExtraSteps) -> Remaining {
+        let (now, taken) = (run.world.now(), self.steps.0);
         match self.waits_for {
             Wait::Look(at) if at <= now => {
+                self.plan.end_wait(now, run.judge.logs.system_calls());
                 self.waits_for = Wait::Round;
                 rounds.begin(run);
             }
-            Wait::Rest(until) if until <= now => self.follow_plan(run),
-            Wait::FirstLeap(landing) => self.leap_or_change_mode(run, landing),
+            Wait::Rest(until) if until <= now => {
+                self.plan.end_wait(now, run.judge.logs.system_calls());
+                self.follow_plan(run);
+            }
+            Wait::Step => self.follow_step(run),
+            Wait::FirstLeap(landing, look) => self.leap_or_change_mode(run, landing, look),
             Wait::Relapse => self.decide(run),
             _ => {}
         }
@@ -96,6 +120,8 @@ impl Watch {
         }
         if run.is_over() {
             return Remaining::Busy;
+        } else if self.steps.0 > taken {
+            steps.request_one(run);
         }
         self.set_next_slice(run);
         if self.waits_for == Wait::Nothing { Remaining::None } else { Remaining::Busy }
@@ -105,11 +131,28 @@ impl Watch {
     fn set_next_slice(&self, run: &mut Engine) {
         let soon = run.world.now() + SLICE;
         let (Wait::Look(until) | Wait::Rest(until)) = self.waits_for else {
-            run.phase = Phase::Calm(if self.waits_for == Wait::Round { soon } else { run.world.now() });
+            run.phase =
+                Phase::Calm(if matches!(self.waits_for, Wait::Round | Wait::Step) { soon } else { run.world.now() });
             return;
         };
         run.phase = Phase::Calm(until.max(soon));
-        run.slice = Some(run.world.next_event_at().map_or(until, |next| next.min(until)).max(soon));
+        run.pass_idle_time(until);
+    }
+
+    fn follow_step(&mut self, run: &mut Engine) {
+        let (now, since) = (run.world.now(), self.plan.work_since());
+        let timeout = run.scenario.applications().map(|it| it.timeout).max().unwrap_or_default();
+        if run.judge.are_clients_done() {
+            self.waits_for = Wait::Look(now + settle(run));
+        } else if now >= since + run.scenario.limits.liveness + timeout {
+            self.is_done = false;
+            run.give_up(FindingKind::Stall, Some("a step after the faults does not succeed".to_owned()));
+            let time = show_roughly(since.since(self.plan.began));
+            run.findings.push(Finding::detail(format!(
+                "that step was sent {time} after the faults; if no more than `limits.requests` can succeed, set \
+                 `limits.extra_steps = false`"
+            )));
+        }
     }
 
     fn follow_round(&mut self, run: &mut Engine, rounds: &mut Rounds) {
@@ -122,11 +165,32 @@ impl Watch {
         let Some(standing) = rounds.finish(run) else { return };
         let has_converged = run.judge.converged() || !run.judge.has_clients();
         let is_done = standing == Standing::Complete && has_converged && !run.world.is_any_server_failing();
-        if self.is_done && !is_done && self.reopened_at <= self.plan.awake_since {
+        if self.is_done && !is_done && self.reopened_at <= self.plan.awake_since.max(self.plan.work_since()) {
             self.reopened_at = now;
         }
+        if let Some(cause) = self.follow_lateness(run, is_done) {
+            return run.give_up(FindingKind::Stall, Some(cause));
+        }
         self.is_done = is_done;
+        self.plan.note_look(now, is_done);
         if standing == Standing::Wrong { self.end(run, Ending::Wrong) } else { self.follow_plan(run) }
+    }
+
+    /// A late job fails no run, since it may wait for a schedule. But if the step before it was done in time, and it only
+    /// when a server was restarted, that server could no longer work. Returns a sentence that says so.
+    fn follow_lateness(&mut self, run: &Engine, is_done: bool) -> Option<String> {
+        let (now, sent) = (run.world.now(), self.plan.step?.at);
+        if !is_done {
+            self.overdue_at = Some(now).filter(|_| now >= sent + run.scenario.limits.liveness);
+            return None;
+        }
+        let overdue_at = self.overdue_at.take();
+        let was_prompt = std::mem::replace(&mut self.is_prompt, overdue_at.is_none());
+        let overdue_at = overdue_at.filter(|_| was_prompt && !self.is_done)?;
+        let mut processes = (0..run.world.plan().processes.len() as u32).map(ProcessId);
+        let node = node_of(run.world.plan(), processes.find(|process| run.world.started(*process) > overdue_at)?);
+        let time = show_roughly(overdue_at.since(sent));
+        Some(format!("a step after the faults was not done after {time}, and only once {} had failed and restarted", node.role))
     }
 
     fn follow_plan(&mut self, run: &mut Engine) {
@@ -134,40 +198,50 @@ impl Watch {
         let changed = self.reopened_at.max(checks.news_at).max(run.judge.activity.latest);
         let has_quick_jobs = self.has_quick_jobs || checks.has_passed_within(AWAKE) || !checks.are_open();
         let outlook = Outlook { is_done: self.is_done, changed, has_quick_jobs };
-        match self.plan.next(run.world.now(), run.judge.logs.system_calls(), outlook) {
+        let (now, calls) = (run.world.now(), run.judge.logs.system_calls());
+        match self.plan.next(now, calls, outlook, || run.world.pending_timers()) {
             Next::Look(at) => self.waits_for = Wait::Look(at),
             Next::Rest(until) => self.waits_for = Wait::Rest(until),
-            Next::Leap(landing) if self.plan.leaps == 0 => self.waits_for = Wait::FirstLeap(landing),
-            Next::Leap(landing) => self.leap(run, landing),
-            Next::Skip => self.end(run, Ending::Skipped),
+            Next::Step => (self.waits_for, self.steps.0) = (Wait::Step, self.steps.0 + 1),
+            Next::Leap(landing, look) if self.plan.leaps == 0 => self.waits_for = Wait::FirstLeap(landing, look),
+            Next::Leap(landing, look) => self.leap(run, landing, look),
             Next::End => self.end(run, Ending::Planned),
         }
     }
 
-    fn leap_or_change_mode(&mut self, run: &mut Engine, landing: Time) {
-        let Some(&change) = run.route.watch_changes.get(self.changes) else { return self.leap(run, landing) };
+    fn leap_or_change_mode(&mut self, run: &mut Engine, landing: Time, look: Time) {
+        let Some(&change) = run.route.watch_changes.get(self.changes) else { return self.leap(run, landing, look) };
         self.changes += 1;
         self.plan.mode = change.mode;
         self.has_quick_jobs |= change.has_quick_jobs;
         self.follow_plan(run);
     }
 
-    fn leap(&mut self, run: &mut Engine, landing: Time) {
+    fn leap(&mut self, run: &mut Engine, landing: Time, look: Time) {
+        self.end_waking_time(run);
         run.world.leap(landing.since(run.world.now()));
         (self.plan.awake_since, self.plan.leaps) = (landing, self.plan.leaps + 1);
-        self.waits_for = Wait::Look(landing + AWAKE);
+        self.first_landing.get_or_insert(landing);
+        self.waits_for = Wait::Look(look);
+    }
+
+    fn end_waking_time(&mut self, run: &mut Engine) {
+        let (since, now) = (self.plan.awake_since, run.world.now());
+        self.awake += now.since(since);
+        run.judge.final_checks.note_waking_time(self.plan.landings.date_at(since)..self.plan.landings.date_at(now));
     }
 
     fn end(&mut self, run: &mut Engine, ending: Ending) {
+        self.end_waking_time(run);
         let now = run.world.now();
         let time = now.since(self.plan.began);
-        let risk = &mut run.judge.risk;
-        *(if ending == Ending::Skipped { &mut risk.glanced } else { &mut risk.watched }) = Watched::once(time);
-        run.watched_for = Some(time);
-        let avoids_leaps = matches!(self.plan.mode, WatchMode::NoLeapUntil(_) | WatchMode::NoLeapDuringJobs);
-        if avoids_leaps && !self.is_done && ending != Ending::Wrong && now < self.plan.end {
+        run.judge.risk.watched = Watched::once(time, self.awake, self.steps.0 * self.steps.1);
+        let is_left = !self.is_done && ending != Ending::Wrong;
+        run.watched_for = Some(if is_left { now.since(self.plan.work_since()) } else { time });
+        if let Some(doubt) = is_left.then(|| self.doubt_about_work(run)).flatten() {
             self.waits_for = Wait::Nothing;
-            end_undecided(run, time);
+            run.judge.risk.doubt = Some(doubt);
+            run.phase = Phase::Over(End::Converged);
         } else if run.judge.final_checks.are_open() && run.judge.final_checks.has_relapsed() {
             self.waits_for = Wait::Relapse;
         } else {
@@ -175,11 +249,31 @@ impl Watch {
         }
     }
 
+    /// Why the work that is left may yet be done, if the watch could not give it its time.
+    fn doubt_about_work(&self, run: &Engine) -> Option<String> {
+        let now = run.world.now();
+        let remedy = "set `limits.settle` to the time in which it must be done, and the run waits for that long";
+        if now < self.plan.end(false) {
+            let time = show_roughly(now.since(self.plan.began));
+            return Some(format!("work was left after {time}, and the application fails if the clocks leap: {remedy}"));
+        }
+        let has_cut_corners = self.plan.mode == WatchMode::Thorough && self.plan.has_slept_lately(now);
+        let missing = Some(run.judge.final_checks.missing()).filter(|ids| has_cut_corners && !ids.is_empty())?;
+        let listed = run.judge.final_checks.listed();
+        let (time, awake) = (show_roughly(now.since(self.plan.work_since())), show_roughly(self.awake));
+        (!storage::is_any_gone(&missing, &listed, &run.world, &run.judge.logs)).then(|| {
+            let id = missing[0];
+            format!("step {id} is not done after {time}, with {awake} awake, and a node may still store it: {remedy}")
+        })
+    }
+
     /// Hands the last round to the oracles.
     fn decide(&mut self, run: &mut Engine) {
         let accepts_relapse = self.waits_for == Wait::Relapse && run.route.relapses_without_faults;
         self.waits_for = Wait::Nothing;
         if accepts_relapse {
+            // A further step is only taken once the checks pass again.
+            run.judge.final_checks.minds_extra_steps = self.steps.0 == 1 && run.judge.final_checks.relapse().is_some();
             report_accepted_relapse(run);
         }
         if let WatchMode::NoLeapUntil(_) = self.plan.mode {
@@ -189,6 +283,9 @@ impl Watch {
         }
         if run.judge.final_checks.are_open() {
             let facts = run.judge.final_checks.decide(run.world.now(), accepts_relapse);
+            if let Some(doubt) = run.judge.final_checks.doubt_about_ticks() {
+                run.judge.risk.doubt = Some(doubt);
+            }
             run.add_facts(facts);
             // A failure that was stored without the role stays the same failure.
             if run.judge.violation().map(oracles::Violation::signature) != run.known_failure {
@@ -202,7 +299,10 @@ impl Watch {
 fn report_accepted_relapse(run: &mut Engine) {
     let checks = &run.judge.final_checks;
     if let Some(relapse) = checks.relapse() {
-        let remedy = "unless that is a bug, set `limits.watch` to a time for which it must hold";
+        let remedy = match checks.minds_extra_steps {
+            true => EXTRA_STEPS_REMEDY,
+            false => "unless that is a bug, set `limits.watch` to a time for which it must hold",
+        };
         run.judge.risk.doubt = Some(format!("{relapse}, also without faults: {remedy}"));
     } else {
         let ids = counted(checks.vanished(), "id");
@@ -211,12 +311,7 @@ fn report_accepted_relapse(run: &mut Engine) {
     }
 }
 
-/// Ends a run that has work left, and can neither leap nor afford to wait.
-fn end_undecided(run: &mut Engine, watched: Duration) {
-    run.judge.risk.doubt = Some(format!(
-        "work was left after {}, and the application fails if the clocks leap: set `limits.settle` to \
-         the time in which it must be done, and the run waits for that long",
-        show_roughly(watched)
-    ));
-    run.phase = Phase::Over(End::Converged);
+/// The wait before a look at new work.
+fn settle(run: &Engine) -> Duration {
+    run.scenario.options.limits.settle.unwrap_or(SETTLE)
 }

@@ -1,36 +1,41 @@
-//! Decides when a watch looks at the system, when it lets the clocks leap, and how far.
+//! Decides when a watch looks at the system, takes a step, and lets the clocks leap. All seeds follow this one plan.
 //!
-//! An idle server polls, so an hour in the ordinary way costs more than the rest of its run. A leap is free, but the
+//! An idle server polls, so an hour in the ordinary way may cost more than the rest of its run. A leap is free, but the
 //! system must then be awake for a while: timers fire only once after it, and libraries count their ticks. Costs are in
 //! system calls, which are the same on every machine.
 
+use super::landings::{HOUR, LEAD, Landings, Wishes};
 use crate::engine::route::WatchMode;
 use contract::{Duration, Time};
+use kernel::PendingTimer;
 
 const fn minutes(count: u64) -> Duration {
     Duration::from_secs(60 * count)
 }
 
-/// How long the system runs after each leap, and before the first one if it has work left. BullMQ needs two ticks of
+/// How long the system runs after the last leap, and after each one if it has work left. BullMQ needs two ticks of
 /// 30 s to take a job back, and Celery ten ticks of 10 s.
 pub(crate) const AWAKE: Duration = minutes(2);
+/// How long it runs after the moment of another landing.
+const GLANCE: Duration = Duration::from_secs(30);
 /// A job may go on for this long after it has taken effect, and a leap would make it overdue.
 const REST: Duration = Duration::from_secs(5);
-/// Leaps end at these times of the watch. The usual leases have just expired then, and longer ones have not.
-const LANDINGS: [Duration; 4] = [minutes(5), minutes(15), minutes(60), minutes(240)];
-/// A system that costs too much for all landings stops at this one in some runs, so that two long timers can follow
-/// each other.
-const MAIN_LANDING: Duration = minutes(60);
-/// The first leap of a thorough watch is short enough to be waited out instead.
-const TRIAL_LEAP: Duration = minutes(5);
+/// The first leap is short enough to be waited out instead. The second step comes at that time too.
+pub(crate) const TRIAL_LEAP: Duration = minutes(5);
+/// A shorter watch has only one step.
+const SHORT_WATCH: Duration = minutes(1);
+/// The ordinary wait always gets this much, which shows what the system costs.
+const SAMPLE: u64 = 500;
+/// It goes on if the whole watch costs no more than this, or its first hour half of it. That is under a processor second.
+const CHEAP: u64 = 20_000;
 /// A watch may always spend this much on further landings.
-const BUDGET_MIN: u64 = 5_000;
-/// One waking time that costs less is never left out. That is about a processor second.
-const CHEAP: u64 = 30_000;
-/// Before its first leap, a thorough watch spends this much, or half of what the run has cost if that is more.
+const BUDGET_MIN: u64 = 15_000;
+/// Before it leaps after a step, a careful watch spends this much, or half of what the run has cost if that is more.
 const PATIENCE: u64 = 20_000;
-/// It spends this much if jobs are missing and none has been quick, because they may still be running.
+/// It spends this much if jobs are missing and none has been quick, or if it can then do without any further leap.
 const LONG_PATIENCE: u64 = 200_000;
+/// The most that a thorough watch spends on its last hour, in which any hourly task can still do the work that is left.
+const LAST_HOUR_MAX: u64 = 1_500_000;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Next {
@@ -38,10 +43,10 @@ pub(super) enum Next {
     Look(Time),
     /// Run until then, and ask again.
     Rest(Time),
-    /// Leap to this time, and check the system once it has been awake.
-    Leap(Time),
-    /// End the watch without its hours.
-    Skip,
+    /// Take a step, and check the system once it has settled.
+    Step,
+    /// Leap to the first time, and check the system at the second.
+    Leap(Time, Time),
     End,
 }
 
@@ -61,24 +66,56 @@ pub(super) struct Outlook {
 pub(super) struct WatchPlan {
     pub mode: WatchMode,
     pub began: Time,
-    pub end: Time,
-    pub liveness: Duration,
+    length: Duration,
+    liveness: Duration,
+    has_steps: bool,
+    pub landings: Landings,
     /// The cost of the run before the watch.
-    pub calls_before: u64,
+    calls_before: u64,
     /// The start of the watch, or the end of the latest leap.
     pub awake_since: Time,
     pub leaps: u32,
-    /// The start of the current rest, and the calls before it.
-    resting: Option<(Time, u64)>,
-    /// What one waking time costs, once a rest has shown that.
-    awake_cost: u64,
+    /// The latest step.
+    pub step: Option<Stepped>,
+    next_look: Time,
+    /// The start of the current wait and the calls before it, if it shows what the idle system costs.
+    waiting: Option<(Time, u64)>,
+    /// The time and the calls of all such waits.
+    idle: (Duration, u64),
+}
+
+/// When a step was taken, and how many calls and leaps had come before it.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct Stepped {
+    pub at: Time,
+    calls: u64,
+    pub leaps: u32,
 }
 
 impl WatchPlan {
-    pub fn new(mode: WatchMode, now: Time, length: Duration, liveness: Duration, calls: u64) -> WatchPlan {
-        let (began, end) = (now, now + length);
-        let (leaps, resting, awake_cost) = (0, None, 0);
-        WatchPlan { mode, began, end, liveness, calls_before: calls, awake_since: now, leaps, resting, awake_cost }
+    pub fn new(
+        now: Time,
+        length: Duration,
+        liveness: Duration,
+        has_steps: bool,
+        landings: Landings,
+        calls: u64,
+    ) -> Self {
+        WatchPlan {
+            mode: WatchMode::Usual,
+            began: now,
+            length,
+            liveness,
+            has_steps,
+            landings,
+            calls_before: calls,
+            awake_since: now,
+            leaps: 0,
+            step: None,
+            next_look: now,
+            waiting: None,
+            idle: Default::default(),
+        }
     }
 
     /// Whether a second run costs less than the wait for jobs that may still be running.
@@ -86,92 +123,201 @@ impl WatchPlan {
         self.calls_before < LONG_PATIENCE / 2
     }
 
+    /// When the latest work was sent.
+    pub fn work_since(&self) -> Time {
+        self.step.map_or(self.began, |step| step.at)
+    }
+
+    /// When the watch is complete. Each step gets all of `limits.watch`.
+    pub fn end(&self, is_done: bool) -> Time {
+        (if is_done { self.began } else { self.work_since() }) + self.length
+    }
+
+    /// Whether the system has slept during the last hour, so that an hourly task may have had no chance.
+    pub fn has_slept_lately(&self, now: Time) -> bool {
+        self.leaps > 0 && now < self.awake_since + HOUR && self.awake_since > self.work_since()
+    }
+
+    /// Learns that the time of a look or a rest has come.
+    pub fn end_wait(&mut self, now: Time, calls: u64) {
+        if let Some((since, before)) = self.waiting.take() {
+            self.idle = (self.idle.0 + now.since(since), self.idle.1 + calls.saturating_sub(before));
+        }
+    }
+
+    /// Learns the result of a look. They get rarer as time passes.
+    pub fn note_look(&mut self, now: Time, is_done: bool) {
+        self.next_look = match is_done {
+            true => self.began + TRIAL_LEAP.max(now.since(self.began) * 3),
+            false => now + AWAKE.max(now.since(self.work_since()) / 2),
+        };
+    }
+
     /// Decides after a look or a rest.
-    pub fn next(&mut self, now: Time, calls: u64, Outlook { is_done, changed, has_quick_jobs }: Outlook) -> Next {
-        let patient_until = (changed + self.liveness).max((self.awake_since + AWAKE).min(self.end));
+    pub fn next(
+        &mut self,
+        now: Time,
+        calls: u64,
+        outlook: Outlook,
+        timers: impl FnOnce() -> Vec<PendingTimer>,
+    ) -> Next {
+        let Outlook { is_done, changed, has_quick_jobs } = outlook;
+        let end = match self.mode {
+            WatchMode::NoLeapUntil(until) if is_done => self.end(is_done).min(until),
+            WatchMode::NoLeapUntil(until) => self.end(is_done).min(until.max(self.work_since() + TRIAL_LEAP)),
+            _ => self.end(is_done),
+        };
+        let patient_until = (changed + self.liveness).max((self.awake_since.max(self.work_since()) + AWAKE).min(end));
         if !is_done && now < patient_until {
             return Next::Look(patient_until.min(now + REST.max(now.since(changed))));
-        } else if now >= self.end {
+        } else if is_done && self.is_step_due(now, end) {
+            self.step = Some(Stepped { at: now, calls, leaps: self.leaps });
+            return Next::Step;
+        } else if now >= end {
             return Next::End;
         }
-        let spent = calls.saturating_sub(self.calls_before);
-        let later = self.end.min(now + AWAKE.max(now.since(self.began) / 2));
         let may_be_running = !is_done && !has_quick_jobs;
-        let patience = (if may_be_running { LONG_PATIENCE } else { PATIENCE }).max(self.calls_before / 2);
+        let last = end - self.last_waking_time(now, end, is_done);
+        if now + AWAKE > last || self.is_waiting_cheap(now, end) || self.is_patient(now, end, calls, outlook) {
+            self.waiting = Some((now, calls));
+            let (look, rest) = (self.next_look.min(end), now + REST.max(self.idle.0 / 2));
+            if look <= rest { Next::Look(look) } else { Next::Rest(rest) }
+        } else if self.mode == WatchMode::NoLeapDuringJobs && may_be_running {
+            Next::End
+        } else {
+            self.leap(now, last, calls, is_done, timers)
+        }
+    }
+
+    /// Steps come after healing, a while later, after the first leap, and at the end. One that is sent while work is left
+    /// could wake a worker that would have slept for ever.
+    fn is_step_due(&self, now: Time, end: Time) -> bool {
+        let Some(step) = self.step else { return self.has_steps };
+        let has_passed = |time: Time| step.at < time && time <= now;
+        has_passed(self.began + TRIAL_LEAP)
+            || (step.leaps == 0 && self.leaps > 0)
+            || (has_passed(end) && self.length >= SHORT_WATCH)
+    }
+
+    /// What the idle system costs in this time.
+    fn cost_of(&self, time: Duration) -> u64 {
+        let cost = u128::from(self.idle.1) * time.as_millis() / self.idle.0.as_millis().max(1);
+        u64::try_from(cost).unwrap_or(u64::MAX)
+    }
+
+    fn is_waiting_cheap(&self, now: Time, end: Time) -> bool {
+        let fits =
+            |until: Time, most: u64| now < until && self.idle.1.saturating_add(self.cost_of(until.since(now))) <= most;
+        self.idle.1 < SAMPLE || fits(end, CHEAP) || (self.leaps == 0 && fits(self.began + HOUR, CHEAP / 2))
+    }
+
+    /// Whether a watch that is repeated goes on waiting, although that is not cheap.
+    fn is_patient(&self, now: Time, end: Time, calls: u64, Outlook { is_done, has_quick_jobs, .. }: Outlook) -> bool {
+        let spent = calls.saturating_sub(self.step.map_or(self.calls_before, |step| step.calls));
+        let patience = (if is_done || has_quick_jobs { PATIENCE } else { LONG_PATIENCE }).max(self.calls_before / 2);
+        let may_have_jobs = self.awake_since <= self.work_since() && spent < patience;
         match self.mode {
-            WatchMode::NoLeapUntil(until) if now < until => Next::Look(later.min(until)),
-            WatchMode::NoLeapUntil(_) => Next::End,
-            mode if mode.is_thorough() && self.leaps == 0 && spent < patience => Next::Look(later),
-            WatchMode::NoLeapDuringJobs if may_be_running => Next::End,
-            _ if now + 2 * AWAKE > self.end => Next::Look(self.end),
-            _ => self.rest_or_leap(now, calls, is_done),
+            WatchMode::Usual => false,
+            WatchMode::Thorough => !is_done && (may_have_jobs || self.cost_of(end.since(now)) <= LONG_PATIENCE),
+            WatchMode::NoLeapDuringJobs => may_have_jobs,
+            WatchMode::NoLeapUntil(_) => true,
         }
     }
 
-    fn rest_or_leap(&mut self, now: Time, calls: u64, is_done: bool) -> Next {
-        let Some((since, before)) = self.resting.take() else {
-            self.resting = Some((now, calls));
-            return Next::Rest(now + REST);
-        };
-        self.awake_cost = calls.saturating_sub(before) * AWAKE.as_secs() / now.since(since).as_secs().max(1);
-        let is_expensive = self.awake_cost > CHEAP.max(self.calls_before / 4);
-        if self.mode == WatchMode::SkipIfIdle && is_done && is_expensive && self.leaps == 0 {
-            return Next::Skip;
-        }
-        Next::Leap(self.landing(now, calls.saturating_sub(self.calls_before)))
+    fn last_waking_time(&self, now: Time, end: Time, is_done: bool) -> Duration {
+        let long = (HOUR + AWAKE).min(end.since(now));
+        let is_long = self.mode == WatchMode::Thorough && !is_done && self.cost_of(long) <= LAST_HOUR_MAX;
+        if is_long { long } else { AWAKE.min(long) }
     }
 
-    fn landing(&self, now: Time, spent: u64) -> Time {
-        let last = self.end - AWAKE;
-        if self.mode.is_thorough() && self.leaps == 0 {
-            return last.min(now + TRIAL_LEAP);
+    /// `last` is where the last leap ends.
+    fn leap(
+        &mut self,
+        now: Time,
+        last: Time,
+        calls: u64,
+        is_done: bool,
+        timers: impl FnOnce() -> Vec<PendingTimer>,
+    ) -> Next {
+        if self.leaps == 0 && now + TRIAL_LEAP < last {
+            return Next::Leap(now + TRIAL_LEAP, now + TRIAL_LEAP + GLANCE);
         }
-        let can_afford = spent + 2 * self.awake_cost <= BUDGET_MIN.max(self.calls_before / 4);
-        let stops_at = |landing: &Duration| {
-            can_afford || self.mode.is_thorough() || (self.mode == WatchMode::Full && *landing == MAIN_LANDING)
-        };
-        let mut landings = LANDINGS.into_iter().filter(stops_at).map(|landing| self.began + landing);
-        landings.find(|landing| *landing >= now + AWAKE && *landing < last).unwrap_or(last)
+        let needed = calls.saturating_sub(self.calls_before).saturating_add(self.cost_of(LEAD + GLANCE + AWAKE));
+        let can_afford = self.mode != WatchMode::Usual || needed <= BUDGET_MIN.max(self.calls_before / 8);
+        let timers = can_afford.then(timers);
+        let work_since = (!is_done).then(|| self.work_since());
+        let every_hour = !is_done && self.mode == WatchMode::Thorough && self.cost_of(HOUR) <= LAST_HOUR_MAX;
+        match self.landings.take(now, last - GLANCE, Wishes { timers: timers.as_deref(), work_since, every_hour }) {
+            Some((moment, true)) => Next::Leap(moment - LEAD, moment + GLANCE.max(self.liveness)),
+            Some((moment, false)) => Next::Leap(moment - LEAD, moment + GLANCE),
+            None => Next::Leap(last, last + AWAKE),
+        }
     }
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
+    use contract::ProcessId;
 
-    /// The minutes at which the leaps of a watch end, in a system that makes this many calls a second.
-    fn landings(mode: WatchMode, rate: u64, is_done: bool) -> Option<Vec<u64>> {
-        let mut plan = WatchPlan::new(mode, Time::ZERO, minutes(720), Duration::from_secs(30), 0);
-        let (mut now, mut calls, mut landings) = (Time::ZERO, 0, Vec::new());
+    /// The minutes at which a watch takes its steps, and the spans of minutes for which it wakes the system after a leap.
+    /// The system makes `rate` calls a second, and has a timer for the minute 100.
+    fn follow(mode: WatchMode, rate: u64, is_done: bool) -> (Vec<u64>, Vec<(u64, u64)>) {
+        let landings = Landings::new(0, Duration::ZERO, Time::ZERO, minutes(720), Vec::new());
+        let mut plan = WatchPlan::new(Time::ZERO, minutes(720), Duration::from_secs(30), true, landings, 0);
+        plan.mode = mode;
+        let (mut now, mut calls, mut steps, mut spans) = (Time::ZERO, 0, Vec::new(), Vec::new());
+        let minute = |time: Time| (time.since(Time::ZERO) + LEAD).as_secs() / 60;
+        let timers = || vec![PendingTimer { owner: (ProcessId(0), 1), due: Time::ZERO + minutes(100) }];
+        plan.note_look(now, is_done);
         loop {
-            let (from, to) = match plan.next(now, calls, Outlook { is_done, ..Outlook::default() }) {
+            let next = plan.next(now, calls, Outlook { is_done, ..Outlook::default() }, timers);
+            let (from, to) = match next {
                 Next::Look(to) | Next::Rest(to) => (now, to),
-                Next::Leap(landing) => {
-                    (plan.awake_since, plan.leaps) = (landing, plan.leaps + 1);
-                    landings.push(landing.since(Time::ZERO).as_secs() / 60);
-                    (landing, landing + AWAKE)
+                Next::Step => {
+                    steps.push(minute(now));
+                    (now, now + REST)
                 }
-                Next::Skip => return None,
-                Next::End => return Some(landings),
+                Next::Leap(landing, look) => {
+                    (plan.awake_since, plan.leaps) = (landing, plan.leaps + 1);
+                    spans.push((minute(landing), 0));
+                    (landing, look)
+                }
+                Next::End => return (steps, spans),
             };
             (now, calls) = (to, calls + rate * to.since(from).as_secs());
+            spans.last_mut().into_iter().for_each(|span| span.1 = minute(now));
+            plan.end_wait(now, calls);
+            if !matches!(next, Next::Rest(_)) {
+                plan.note_look(now, is_done);
+            }
         }
     }
 
     #[test]
-    fn an_expensive_system_gets_fewer_leaps_but_never_skips_them_with_work_left() {
-        assert_eq!(landings(WatchMode::SkipIfIdle, 1, true), Some(vec![5, 15, 60, 240, 718]));
-        assert_eq!(landings(WatchMode::SkipIfIdle, 100, true), Some(vec![718]));
-        assert_eq!(landings(WatchMode::SkipIfIdle, 1_000, true), None);
-        assert_eq!(landings(WatchMode::SkipIfIdle, 1_000, false), Some(vec![718]));
-        assert_eq!(landings(WatchMode::Full, 1_000, true), Some(vec![60, 718]));
+    fn an_idle_system_never_leaps_and_an_expensive_one_keeps_its_steps_and_one_mark() {
+        assert_eq!(follow(WatchMode::Usual, 0, true), (vec![0, 5, 720], vec![]));
+        let (steps, spans) = follow(WatchMode::Usual, 1_000, true);
+        assert_eq!((steps, spans.len(), spans[1].0 % 60, spans[2]), (vec![0, 5, 720], 3, 30, (718, 720)));
     }
 
     #[test]
-    fn a_thorough_watch_leaps_only_when_waiting_is_too_expensive() {
-        assert_eq!(landings(WatchMode::Thorough, 0, false), Some(vec![]));
-        assert_eq!(landings(WatchMode::Thorough, 1_000, false), Some(vec![9, 15, 60, 240, 718]));
-        assert_eq!(landings(WatchMode::NoLeapDuringJobs, 1_000, false), Some(vec![]));
-        assert_eq!(landings(WatchMode::NoLeapDuringJobs, 1_000, true), Some(vec![7, 15, 60, 240, 718]));
+    fn a_leap_ends_at_a_timer_if_the_watch_can_afford_that() {
+        let has_landing = |rate| follow(WatchMode::Usual, rate, true).1.iter().any(|span| span.0 == 100);
+        assert_eq!([has_landing(10), has_landing(1_000)], [true, false]);
+    }
+
+    #[test]
+    fn work_that_is_left_gets_no_step_and_in_a_thorough_watch_an_unbroken_hour() {
+        let last = |mode, rate| {
+            let (steps, spans) = follow(mode, rate, false);
+            assert_eq!(steps, []);
+            spans.last().copied()
+        };
+        assert_eq!(last(WatchMode::Usual, 100), Some((718, 720)));
+        assert_eq!(last(WatchMode::Thorough, 100), Some((658, 720)));
+        assert_eq!(last(WatchMode::Thorough, 1_000), Some((718, 720)));
+        assert_eq!(last(WatchMode::Thorough, 4), None);
+        assert_eq!(last(WatchMode::NoLeapDuringJobs, 1_000), None);
     }
 }

@@ -5,18 +5,24 @@
 
 use super::lateness::Lateness;
 use super::listing::{List, Listing, is_part_of, joined};
+use super::ticks::WakingTimes;
 use crate::file::Scenario;
 use crate::programs::node_logs::node_of;
 use contract::plan::Plan;
-use contract::program::Main;
+use contract::program::{Main, Ticks};
 use contract::{Duration, Observed, ProcessId, Time, Value};
 use oracles::delivery::Fact;
 use oracles::{Assertion, Facts};
 use std::collections::{BTreeMap, BTreeSet};
+use std::ops::Range;
 
 /// The fact with which a node reports an attempt at `finally`. After a success it has `lines`, and `remote` if the
 /// command has asked another node. Otherwise it has the texts `why`, and `shape` for the signature.
 pub const CHECKED: &str = "system.checked";
+
+/// For a check that fails once the watch has taken its first step.
+pub(crate) const EXTRA_STEPS_REMEDY: &str =
+    "a step follows the faults, so let it pass for any number of steps, or set `limits.extra_steps = false`";
 
 /// What a round has shown.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -48,6 +54,9 @@ pub(crate) struct FinalChecks {
     listed_under_faults: Option<usize>,
     /// The longest that an attempt may take.
     pub timeout: Duration,
+    waking_times: WakingTimes,
+    /// Whether a command has failed ever since the first step of the watch, also without faults.
+    pub minds_extra_steps: bool,
 }
 
 #[derive(Clone)]
@@ -55,6 +64,7 @@ struct Checker {
     node: String,
     role: &'static str,
     lists_received: bool,
+    ticks: Option<Ticks>,
     /// An outside service lists every number that looks like an id.
     is_outside: bool,
     latest: Option<Observed>,
@@ -77,6 +87,7 @@ impl Checker {
 impl FinalChecks {
     pub fn new(scenario: &Scenario, plan: &Plan, allows_duplicates: bool) -> FinalChecks {
         let mut checks = FinalChecks { allows_duplicates, ..FinalChecks::default() };
+        checks.waking_times.liveness = scenario.limits.liveness;
         for (group, executable) in scenario.groups.iter().filter_map(|group| Some((group, group.executable()?))) {
             let application = &executable.application;
             if application.main == Main::Idle && !application.takes_steps() || executable.start.is_once {
@@ -95,6 +106,7 @@ impl FinalChecks {
                         node: node.name.clone(),
                         role: node.role,
                         lists_received: application.lists_received(),
+                        ticks: application.finally.as_ref().and_then(|check| check.ticks),
                         is_outside: application.outside.is_some(),
                         latest: None,
                         has_passed: false,
@@ -284,6 +296,9 @@ impl FinalChecks {
             }
             state(first, Fact::Drained { consumer: consumer() }.into_fact());
         }
+        for checker in self.periodic_jobs() {
+            state(checker, self.assert_ticks(checker));
+        }
         // The oracle `convergence` waits for a first client, and a scenario with checks needs none.
         if let Some(checker) = self.checkers.values().next().filter(|_| !self.has_clients) {
             state(checker, contract::Fact::new("workload.done"));
@@ -307,9 +322,62 @@ impl FinalChecks {
         }
     }
 
-    /// How many ids were acknowledged, and how many of them took effect before the faults ended.
-    pub fn jobs_under_faults(&self) -> Option<(usize, usize)> {
-        self.listed_under_faults.map(|listed| (self.acknowledged.len(), listed))
+    /// How many ids were acknowledged, and how many of them took effect before the faults ended, if a list has shown that.
+    pub fn jobs_under_faults(&self) -> (usize, Option<usize>) {
+        (self.acknowledged.len(), self.listed_under_faults)
+    }
+
+    /// Whether the latest lists have all ids that were acknowledged from this time on.
+    pub fn has_listed_all_since(&self, time: Time) -> bool {
+        let mut ids = self.acknowledged.iter().filter(|(_, at)| **at >= time);
+        ids.all(|(id, _)| self.listings.values().all(|listing| listing.latest.contains(id)))
+    }
+
+    /// The acknowledged steps that some list has lacked ever since the faults.
+    pub fn missing(&self) -> Vec<u64> {
+        let is_missing = |id: &&Value| self.listings.values().any(|listing| !listing.since_healing.contains(*id));
+        self.acknowledged.keys().filter(is_missing).filter_map(step_id).collect()
+    }
+
+    /// The steps in the latest lists.
+    pub fn listed(&self) -> Vec<u64> {
+        self.listings.values().flat_map(|listing| &listing.latest).filter_map(step_id).collect()
+    }
+
+    /// The schedules of the periodic jobs.
+    pub fn ticks(&self) -> Vec<Ticks> {
+        self.checkers.values().filter_map(|checker| checker.ticks).collect()
+    }
+
+    /// Learns of a time since 1970 in which the healed system has run without a leap.
+    pub fn note_waking_time(&mut self, span: Range<Duration>) {
+        self.waking_times.spans.push(span);
+    }
+
+    /// Names a periodic job that the watch has not tested.
+    pub fn doubt_about_ticks(&self) -> Option<String> {
+        let is_untested = |it: &&Checker| it.ticks.is_some_and(|ticks| self.waking_times.due(ticks).next().is_none());
+        let role = self.periodic_jobs().find(is_untested)?.role;
+        Some(format!(
+            "no tick of the periodic job of {role} came during the watch: raise `limits.watch`, or set `date`"
+        ))
+    }
+
+    /// The first node of each role whose `finally.ticks` has printed its lists.
+    fn periodic_jobs(&self) -> impl Iterator<Item = &Checker> {
+        let roles = BTreeSet::from_iter(self.checkers.values().filter(|it| it.ticks.is_some()).map(|it| it.role));
+        let listed = roles.into_iter().filter(|role| self.checkers_of(role).all(|it| it.lines().is_some()));
+        listed.filter_map(|role| self.checkers_of(role).next())
+    }
+
+    fn assert_ticks(&self, checker: &Checker) -> contract::Fact {
+        let lines = self.received(checker.role).into_iter().filter_map(|(_, line)| text_of(line));
+        let mistake = checker.ticks.and_then(|ticks| self.waking_times.check(ticks, lines).err());
+        let message = format!("the periodic job of {} runs once for each tick", checker.role);
+        let fact = Assertion::Always { message, condition: mistake.is_none() }.into_fact();
+        let Some(mistake) = mistake else { return fact };
+        fact.with("details", mistake.details)
+            .with("shape", format!("`finally.ticks` of {}: {}", checker.role, mistake.shape))
     }
 
     pub fn lateness(&self, usual: Duration) -> Lateness {
@@ -379,6 +447,14 @@ impl FinalChecks {
         let mut lines = self.checkers_of(role).flat_map(|checker| checker.lines().unwrap_or_default());
         lines.find(|line| !matches!(line, Value::Text(text) if self.sent.contains_key(&**text)))
     }
+}
+
+fn text_of(line: &Value) -> Option<&str> {
+    if let Value::Text(text) = line { Some(text) } else { None }
+}
+
+fn step_id(id: &Value) -> Option<u64> {
+    if let Value::Number(number) = id { u64::try_from(*number).ok() } else { text_of(id)?.parse().ok() }
 }
 
 fn why(failure: &Observed) -> &str {

@@ -10,6 +10,7 @@ mod budget;
 mod hardware;
 mod knobs;
 pub mod liveness;
+mod long;
 mod points;
 pub(crate) mod setup;
 mod sizes;
@@ -32,8 +33,6 @@ use std::sync::Arc;
 
 /// A seed halves or doubles the usual times of a fault up to this often.
 const FAULT_OCTAVES: u64 = 2;
-/// The longest that a run waits for the end of a scripted fault.
-const SCRIPTED_MAX: Duration = Duration::from_secs(60);
 
 impl Scenario {
     /// Makes all decisions of one seed. Fails only if the file's own knobs give no plan, or a set-up command fails.
@@ -41,8 +40,18 @@ impl Scenario {
         let scenario = &*self.sized(seed);
         let draws = Draws { seed };
         let tempo = scenario.tempo(seed);
-        let mut present = draw_presence(scenario, draws, tempo);
-        let faults = draw_faults(scenario, draws, tempo, &mut present);
+        let written: Vec<Knobs> = scenario.groups.iter().map(|group| knobs::written_knobs(group, draws)).collect();
+        let mut knobs = knobs::varied_knobs(scenario, &written, draws);
+        let (plan, refused) = match scenario.build(&knobs) {
+            Ok(plan) => (plan, None),
+            Err(error) => {
+                knobs = written;
+                (scenario.build(&knobs)?, Some(error))
+            }
+        };
+        let weather = Weather { tempo, long: scenario.long_slots(seed), has_programs: plan.has_programs() };
+        let mut present = draw_presence(scenario, draws, &weather);
+        let faults = draw_faults(scenario, draws, &weather, &mut present);
         let Hardware { network, disk, zones, pid_max, codec_sample, .. } = hardware::draw(scenario, draws);
         let settings = Settings {
             finder: Default::default(),
@@ -59,18 +68,9 @@ impl Scenario {
             trace_capacity,
             narrate,
         };
-        let written: Vec<Knobs> = scenario.groups.iter().map(|group| knobs::written_knobs(group, draws)).collect();
-        let mut knobs = knobs::varied_knobs(scenario, &written, draws);
-        let (plan, refused) = match scenario.build(&knobs) {
-            Ok(plan) => (plan, None),
-            Err(error) => {
-                knobs = written;
-                (scenario.build(&knobs)?, Some(error))
-            }
-        };
         scenario.prepare(&knobs)?;
         let scripted = scenario.script(&settings.faults).map_or(Duration::ZERO, |(_, ended)| ended);
-        let safety = draw_safety(scenario, draws, tempo).max(scripted.min(scenario.limits.safety));
+        let safety = draw_safety(scenario, draws, &weather).max(scripted.min(scenario.limits.safety));
         Ok(Drawn { seed, plan: Arc::new(plan), settings, safety, knobs, present, refused })
     }
 
@@ -104,7 +104,7 @@ impl Scenario {
     /// When the scripted ones among these faults of executables have all begun, and when they have ended.
     pub(crate) fn script(&self, faults: &[FaultSpec]) -> Option<(Duration, Duration)> {
         let specs = self.scripted_faults().filter(|_| self.kind.has_executables()).map(|(slot, _)| &faults[slot]);
-        let times = specs.map(|it| (it.every.most, it.every.most.saturating_add(it.lasts.most.min(SCRIPTED_MAX))));
+        let times = specs.map(|it| (it.every.most, it.every.most.saturating_add(it.lasts.most)));
         times.reduce(|one, other| (one.0.max(other.0), one.1.max(other.1)))
     }
 
@@ -184,11 +184,22 @@ fn fault_key(scenario: &Scenario, slot: usize) -> String {
     format!("fault/{name}/{nth}")
 }
 
+/// What a seed has decided for all of its faults.
+struct Weather {
+    tempo: Option<Tempo>,
+    /// See [`Scenario::long_slots`].
+    long: Vec<usize>,
+    has_programs: bool,
+}
+
 /// Decides which faults occur. Scripted faults always do.
-fn draw_presence(scenario: &Scenario, draws: Draws, tempo: Option<Tempo>) -> Vec<bool> {
+fn draw_presence(scenario: &Scenario, draws: Draws, weather: &Weather) -> Vec<bool> {
+    let Weather { tempo, ref long, has_programs } = *weather;
     let count = scenario.faults.len();
     if !scenario.swarm.faults {
         return vec![true; count];
+    } else if !long.is_empty() {
+        return (0..count).map(|slot| long.contains(&slot) || scenario.faults[slot].scripted).collect();
     }
     let by_coin = |slot: usize| draws.one_in(&format!("{}/exists", fault_key(scenario, slot)), 2);
     let mut present = match (tempo, below(&mut draws.stream("weather"), 32)) {
@@ -200,13 +211,14 @@ fn draw_presence(scenario: &Scenario, draws: Draws, tempo: Option<Tempo>) -> Vec
     let has_faults = present.contains(&true);
     for (is_present, fault) in present.iter_mut().zip(&scenario.faults) {
         // No other seed of the round would take this one's share of the crash points.
-        *is_present |= fault.scripted || (has_faults && scenario.aims_at_points(fault, draws.seed));
+        *is_present |= fault.scripted || (has_faults && scenario.aims_at_points(fault, draws.seed, has_programs));
     }
     present
 }
 
 /// An absent fault keeps its slot, with a limit of zero, because the kernel's random choices are keyed by slot.
-fn draw_faults(scenario: &Scenario, draws: Draws, tempo: Option<Tempo>, present: &mut [bool]) -> Vec<FaultSpec> {
+fn draw_faults(scenario: &Scenario, draws: Draws, weather: &Weather, present: &mut [bool]) -> Vec<FaultSpec> {
+    let Weather { tempo, ref long, has_programs } = *weather;
     let mut active = 0;
     for (ask, exists) in scenario.faults.iter().zip(&*present) {
         active += u64::from(*exists && tempo::follows_tempo(ask) && !ask.is_disabled());
@@ -223,6 +235,9 @@ fn draw_faults(scenario: &Scenario, draws: Draws, tempo: Option<Tempo>, present:
                 fault.variant = Some(FaultVariant::Stays);
             }
         }
+        if let Some(fault) = spec.fault_mut().filter(|_| *exists && scenario.kills_child(ask, draws.seed)) {
+            fault.variant = Some(FaultVariant::Child);
+        }
         written(ask, &mut spec);
         if let Some(tempo) = tempo.filter(|_| *exists && tempo::follows_tempo(ask)) {
             tempo.schedule(scenario, ask, active, &mut spec);
@@ -230,7 +245,9 @@ fn draw_faults(scenario: &Scenario, draws: Draws, tempo: Option<Tempo>, present:
                 tempo::part_from_role(scenario, draws, &key, &mut spec);
             }
         }
-        if scenario.aims_at_points(ask, draws.seed) {
+        if long.contains(&slot) || ask.options.long == Some(true) {
+            long::lengthen(ask, long.contains(&slot).then_some(long.len()), &mut spec);
+        } else if scenario.aims_at_points(ask, draws.seed, has_programs) {
             points::aim(ask, &mut spec);
         }
         budget::cut(scenario, draws, &mut spec);
@@ -291,10 +308,10 @@ fn written(ask: &FaultEntry, spec: &mut FaultSpec) {
 }
 
 /// Some seeds heal the system early, so that it must converge from the middle of its faults.
-fn draw_safety(scenario: &Scenario, draws: Draws, tempo: Option<Tempo>) -> Duration {
+fn draw_safety(scenario: &Scenario, draws: Draws, Weather { tempo, long, .. }: &Weather) -> Duration {
     let whole = nanos(scenario.kind.pace(scenario.limits.safety));
     let is_early = tempo.map_or_else(|| draws.one_in("safety/early", 4), |tempo| tempo.heals_early(draws));
-    if !scenario.swarm.safety || !is_early {
+    if !scenario.swarm.safety || !is_early || !long.is_empty() {
         return scenario.limits.safety;
     }
     let percent = 2 + below(&mut draws.stream("safety"), 60);

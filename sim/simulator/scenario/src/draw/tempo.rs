@@ -121,7 +121,7 @@ impl Tempo {
         if scenario.kind.has_steps() && self.fit_to_steps(scenario, ask, spec) {
             return;
         }
-        if self == BRIEF && is_crash(ask) && shorten_crash(scenario, ask, spec) {
+        if self == BRIEF && ask.is(FaultKind::is_crash) && shorten_crash(scenario, ask, spec) {
             return;
         }
         if let Some(Span { least, most }) = ask.every {
@@ -143,8 +143,10 @@ impl Tempo {
     /// Only delays must be long enough for timeouts.
     fn fit_to_steps(self, scenario: &Scenario, ask: &FaultEntry, spec: &mut FaultSpec) -> bool {
         let kind = ask.fault_kind();
-        let is_crash = is_crash(ask);
-        let is_delay = kind.is_some_and(|kind| kind == FaultKind::Pause || kind.family() == Family::Network);
+        let is_crash = ask.is(FaultKind::is_crash);
+        let is_delay = kind.is_some_and(|kind| {
+            matches!(kind, FaultKind::Pause | FaultKind::OutsideError) || kind.family() == Family::Network
+        });
         if ask.lasts.is_none() && !is_delay {
             // A fault of the disk must last until the next step writes.
             spec.lasts =
@@ -152,10 +154,6 @@ impl Tempo {
         }
         follow_operations(scenario, ask, spec, 1..=scenario.limits.requests.div_ceil(if is_crash { 3 } else { 1 }))
     }
-}
-
-fn is_crash(ask: &FaultEntry) -> bool {
-    matches!(ask.fault_kind(), Some(FaultKind::ProcessCrash | FaultKind::PowerLoss))
 }
 
 /// Gives a crash the tempo [`BRIEF`]. Returns whether that has completed the schedule.

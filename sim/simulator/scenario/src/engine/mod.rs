@@ -536,10 +536,10 @@ impl Engine {
 
     fn heal(&mut self) {
         let core: Vec<NodeId> = self.core().into_iter().collect();
-        if let Err(unwound) = self.run_handlers(|world| world.heal_core(&core)) {
-            return self.end_unwound(*unwound);
-        }
-        if self.check.is_some() {
+        self.act_on_world(|world| world.heal_core(&core));
+        if self.is_over() {
+            return;
+        } else if self.check.is_some() {
             // A node that stays broken may have the data that they need.
             self.judge.final_checks = Default::default();
         }

@@ -17,8 +17,6 @@ pub struct Route {
     pub(crate) relapses_without_faults: bool,
     /// Whether the knob at a far end of its range also stalls a run without faults.
     pub(crate) stalls_without_faults: bool,
-    /// Whether this is the run without faults, which gets a whole watch so that it is comparable.
-    pub(crate) is_control: bool,
 }
 
 impl Route {
@@ -44,20 +42,12 @@ pub(crate) struct WatchChange {
 /// How readily a watch lets the clocks leap.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum WatchMode {
-    /// Skips the leaps if they are expensive and nothing is outstanding.
-    SkipIfIdle,
-    /// Always reaches the end of the watch.
-    Full,
-    /// Waits without a leap for as long as it can afford, and then stops at every landing.
+    /// Waits in the ordinary way only while that is cheap. Every first watch does so.
+    Usual,
+    /// Gives the work that is left all the time that it can afford, and an unbroken hour at the end.
     Thorough,
-    /// Like `Thorough`, but ends rather than leap while a long job may be running.
+    /// Waits for longer after each step, and ends rather than leap while a long job may be running.
     NoLeapDuringJobs,
     /// Never leaps, and ends at this time.
     NoLeapUntil(Time),
-}
-
-impl WatchMode {
-    pub fn is_thorough(self) -> bool {
-        matches!(self, WatchMode::Thorough | WatchMode::NoLeapDuringJobs)
-    }
 }

@@ -1,7 +1,8 @@
 //! When the phases of a run end. That is all in which the engine treats the kinds of scenario differently.
 
-use super::Engine;
+use super::{Engine, SLICE};
 use contract::Time;
+use kernel::World;
 
 /// Ends the phases of one run. The engine calls it after each slice.
 pub(crate) trait Schedule: Send {
@@ -20,6 +21,21 @@ pub(crate) trait Schedule: Send {
     }
 
     fn clone_box(&self) -> Box<dyn Schedule>;
+}
+
+impl Engine {
+    /// Changes the world between two slices, in a way that may run handlers and so end the run.
+    pub(crate) fn act_on_world(&mut self, body: impl FnOnce(&mut World)) {
+        if let Err(unwound) = self.run_handlers(body) {
+            self.end_unwound(*unwound);
+        }
+    }
+
+    /// Lets the next slice reach the next event, but not beyond `until`.
+    pub(crate) fn pass_idle_time(&mut self, until: Time) {
+        let soon = self.world.now() + SLICE;
+        self.slice = Some(self.world.next_event_at().map_or(until, |next| next.min(until)).max(soon));
+    }
 }
 
 impl Clone for Box<dyn Schedule> {
@@ -44,8 +60,9 @@ pub(crate) enum Remaining {
 /// What the caller of an engine may know about its watch.
 #[derive(Clone, Copy)]
 pub(crate) struct WatchState {
-    pub began: Time,
     pub leaps: u32,
+    /// The end of the first leap, if the system has not been seen to work since.
+    pub suspect_landing: Option<Time>,
     /// Whether a second run costs less than the wait for jobs that may still be running.
     pub is_control_cheaper: bool,
     /// What the next slice will do, if the caller may have to act first.

@@ -3,12 +3,13 @@
 #![allow(clippy::disallowed_methods, reason = "it finds the folder that a scenario names")]
 
 use super::executable::{bases, reject};
+use super::keys::{Form, Key};
 use super::reader::{Placed, Section};
 use super::value::quoted;
 use crate::file::{Limits, NodeGroup, Scenario};
 use contract::Duration;
 use contract::plan::RoleKind;
-use contract::program::{Application, Executable, FinalCheck, Main, OutsideService};
+use contract::program::{Application, Executable, FinalCheck, Main, OutsideService, Ticks};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
@@ -23,6 +24,12 @@ pub(crate) const WATCH: Duration = Duration::from_secs(12 * 3_600);
 pub(crate) const PACE: Duration = Duration::from_secs(15);
 /// Their workers may take this many times as long.
 pub(crate) const PACES: u32 = 12;
+
+/// The times beside `finally.ticks`.
+const TICKS: &[Key] = &[
+    Key { name: "every", about: "The time from one tick to the next.", form: Form::Time, field: None },
+    Key { name: "offset", about: "The time from midnight UTC to a tick.", form: Form::Time, field: None },
+];
 
 /// The roles that have one of these keys.
 fn roles_with<'a>(top: &Section<'a>, keys: &[&str]) -> Vec<&'a str> {
@@ -107,18 +114,38 @@ pub(super) fn read(
     };
     application.step = section.get("step").map(|value| command("step", value).unwrap_or_default());
     application.outside = super::outside::read(section);
-    application.finally = section.get("finally").and_then(|value| {
-        let Some(table) = value.get_ref().as_table() else {
-            return Some(FinalCheck { command: command("finally", value)?, lists_received: false });
-        };
-        let received = table.get("received").filter(|_| table.len() == 1);
-        if received.is_none() {
-            let help = r#"write finally = "./check.sh" or finally.received = "./list-orders.sh""#;
-            reject(section, "the table `finally` has only the key `received`".to_owned(), value.span(), help);
-        }
-        Some(FinalCheck { command: command("received", received?)?, lists_received: true })
-    });
+    application.finally = section.get("finally").and_then(|value| read_check(section, value, command));
     application
+}
+
+fn read_check<'a>(
+    section: &Section<'a>,
+    value: &'a Placed<'a>,
+    command: impl Fn(&str, &Placed<'_>) -> Option<String>,
+) -> Option<FinalCheck> {
+    let Some(table) = value.get_ref().as_table() else {
+        return Some(FinalCheck { command: command("finally", value)?, lists_received: false, ticks: None });
+    };
+    let has_only = |keys: &[&str]| table.keys().all(|key| keys.contains(&&**key.get_ref()));
+    if let Some(received) = table.get("received").filter(|_| has_only(&["received"])) {
+        return Some(FinalCheck { command: command("received", received)?, lists_received: true, ticks: None });
+    }
+    let Some(ticks) =
+        table.get("ticks").filter(|_| table.contains_key("every") && has_only(&["ticks", "every", "offset"]))
+    else {
+        let help = r#"write finally = "./check.sh", finally.received = "./list-orders.sh", or finally = { ticks = "./list-runs.sh", every = "1h" }"#;
+        let message = "the table `finally` has only the key `received`, or `ticks` with `every` and `offset`";
+        reject(section, message.to_owned(), value.span(), help);
+        return None;
+    };
+    let times = section.open("finally", value, TICKS)?;
+    let (every, offset): (Duration, Duration) = (times.read("every")?, times.read("offset").unwrap_or_default());
+    if every.is_zero() || every.subsec_nanos() + offset.subsec_nanos() > 0 || offset >= every {
+        let message = "`every` and `offset` must be whole seconds, and `offset` the smaller one";
+        reject(section, message.to_owned(), value.span(), r#"half past each hour is every = "1h", offset = "30m""#);
+        return None;
+    }
+    Some(FinalCheck { command: command("ticks", ticks)?, lists_received: false, ticks: Some(Ticks { every, offset }) })
 }
 
 /// Whether the role starts its image's own program. A client may need the image only for its commands.
@@ -149,7 +176,10 @@ fn check_combination(section: &Section<'_>, kind: RoleKind) {
     }
     if !has("path") && (has("command") || !has("image")) {
         refuse("args", "is only for `path` or an image's own program", "write the arguments in the command");
-        refuse("other_path", "is only for `path`", "replace the command with `path` and `args`");
+        refuse("other_path", "is only for `path`", "write `other_command` instead");
+    }
+    if !has("command") {
+        refuse("other_command", "is only for `command`", "write `other_path` or `other_image` instead");
     }
     if has("test_template") {
         for key in ["step", "finally", "draws"] {
@@ -215,8 +245,12 @@ pub(super) fn write(application: &Application) -> String {
     text.extend(application.step.iter().map(|command| format!("step = {}\n", quoted(command))));
     text.extend(application.test_template.iter().map(|it| format!("test_template = {}\n", quoted(&it.folder))));
     text.extend(application.outside.iter().map(super::outside::write));
-    if let Some(FinalCheck { command, lists_received }) = &application.finally {
-        text += &format!("finally{} = {}\n", if *lists_received { ".received" } else { "" }, quoted(command));
-    }
+    text.extend(application.finally.iter().map(|FinalCheck { command, lists_received, ticks }| match ticks {
+        Some(Ticks { every, offset }) => {
+            let (every, offset) = (every.as_secs(), offset.as_secs());
+            format!("finally = {{ ticks = {}, every = \"{every}s\", offset = \"{offset}s\" }}\n", quoted(command))
+        }
+        None => format!("finally{} = {}\n", if *lists_received { ".received" } else { "" }, quoted(command)),
+    }));
     text
 }

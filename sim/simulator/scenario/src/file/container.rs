@@ -20,15 +20,16 @@ const SIGRTMIN: i32 = 34;
 
 /// Rejects the keys that need an image, in a table without one.
 pub(super) fn refuse_keys(section: &Section<'_>) {
-    for key in ["user", "workdir", "stop_signal", "volumes"] {
+    for key in ["other_image", "user", "workdir", "stop_signal", "volumes"] {
         if let Some(place) = section.key_place(key) {
             reject(section, format!("`{key}` is only for an image"), place, "add `image`, or remove this key");
         }
     }
 }
 
-pub(super) fn read(section: &Section<'_>, options: &ProgramOptions, bases: &[PathBuf]) -> Option<Container> {
-    let (written, place) = section.name("image")?;
+/// Reads the image that `key` names.
+pub(super) fn read(section: &Section<'_>, key: &str, options: &ProgramOptions, bases: &[PathBuf]) -> Option<Container> {
+    let (written, place) = section.name(key)?;
     // The role is written again with this name, perhaps into another folder.
     let located = locate(written, bases).and_then(|path| path.into_os_string().into_string().ok());
     let image = image::open(located.as_deref().unwrap_or(written), bases)
@@ -37,8 +38,8 @@ pub(super) fn read(section: &Section<'_>, options: &ProgramOptions, bases: &[Pat
     let refuse = |key: &str, message: String, help: &str| {
         reject(section, message, section.get(key).map_or(place.clone(), |it| it.span()), help);
     };
-    if section.get("other_path").is_some() {
-        refuse("other_path", "`other_path` cannot be combined with `image`".to_owned(), "remove this key");
+    if key == "image" && section.get("other_path").is_some() {
+        refuse("other_path", "`other_path` cannot be combined with `image`".to_owned(), "write `other_image` instead");
     }
     let account = Account::find(&image.root, options.user.as_ref().unwrap_or(&image.user))
         .inspect_err(|why| refuse("user", why.clone(), r#"name one that it has, or a number, as in user = "1000""#));
@@ -106,8 +107,10 @@ pub(super) fn check(section: &Section<'_>, container: &Container, runs_entry: bo
         let place = section.get("image").map_or(section.place.clone(), |it| it.span());
         reject(section, format!("this {what} names no program to start"), place, "add `command`, `path` or `args`");
     }
-    for key in ["command", "step", "finally", "setup", "health"].into_iter().filter(|_| !has_shell) {
-        let value = section.get(key).map(|value| value.get_ref().get("received").unwrap_or(value));
+    for key in ["command", "other_command", "step", "finally", "setup", "health"].into_iter().filter(|_| !has_shell) {
+        let value = section
+            .get(key)
+            .map(|value| ["received", "ticks"].iter().find_map(|it| value.get_ref().get(*it)).unwrap_or(value));
         if let Some(value) = value.filter(|it| it.get_ref().as_str().is_some_and(|text| plain_words(text).is_none())) {
             let help = "write only a program and its arguments, or run this command in a role that has a shell";
             reject(section, format!("`{key}` needs a shell, but the image has no {SHELL}"), value.span(), help);

@@ -23,6 +23,8 @@ use xxhash_rust::xxh3::xxh3_64_with_seed;
 pub const ROLE: &str = "executable";
 /// Each of these keys makes a role run executables.
 const RUNS: [&str; 7] = ["path", "command", "step", "finally", "image", "test_template", "outside"];
+/// Each of these keys gives a role something else to run during the fault `version_skew`.
+const OTHER_BUILDS: [&str; 3] = ["other_path", "other_command", "other_image"];
 /// A node's name must fit into a label of the DNS.
 const ROLE_BYTES_MAX: usize = 58;
 const DRAWS_MAX: usize = 64;
@@ -57,7 +59,7 @@ pub(super) fn with_roles<'r>(registry: &'r Registry, file: &DeTable<'_>) -> Cow<
             name,
             kind: if is_system { RoleKind::System } else { RoleKind::Workload },
             core: entry(program, "core").and_then(core_of).unwrap_or_default(),
-            other_build: entry(program, "other_path").and(template.other_build),
+            other_build: OTHER_BUILDS.iter().find_map(|key| entry(program, key)).and(template.other_build),
             ..*template
         };
         extended.to_mut().roles.retain(|known| known.name != name);
@@ -134,9 +136,8 @@ pub(super) fn read(
         container::refuse_keys(section);
     }
     if RUNS.iter().all(|key| section.get(key).is_none()) {
-        for key in
-            ["other_path", "mounts", "draws", "core", "setup", "timeout", "depends_on", "health", "once", "aliases"]
-        {
+        let keys = ["mounts", "draws", "core", "setup", "timeout", "depends_on", "health", "once", "aliases"];
+        for key in ["other_path", "other_command"].into_iter().chain(keys) {
             if let Some(place) = section.key_place(key) {
                 reject(section, format!("`{key}` is only for an executable"), place, "add `path`, or remove this key");
             }
@@ -157,7 +158,8 @@ pub(super) fn read(
     executable.mounts = read_mounts(section, bases);
     executable.draws = read_draws(section);
     if has_image {
-        executable.container = Some(container::read(section, options, bases)?);
+        executable.container = Some(container::read(section, "image", options, bases)?);
+        executable.other_container = container::read(section, "other_image", options, bases);
         executable.path = section.name("path").map_or_default(|(path, _)| path.into());
         return Some(executable);
     }
@@ -253,6 +255,8 @@ pub(super) fn write(executable: &Executable) -> String {
     let shown = |path: &Path| quoted(&path.to_string_lossy());
     let mut text = String::new();
     text.extend(executable.container.iter().map(|it| format!("image = {}\n", quoted(&it.image.written))));
+    text.extend(executable.other_container.iter().map(|it| format!("other_image = {}\n", quoted(&it.image.written))));
+    text.extend(executable.other_command.iter().map(|it| format!("other_command = {}\n", quoted(it))));
     if executable.application.main == Main::Path && !executable.path.as_os_str().is_empty() {
         text += &format!("path = {}\n", shown(&executable.path));
     }

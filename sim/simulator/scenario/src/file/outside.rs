@@ -3,7 +3,9 @@
 use super::executable::reject;
 use super::reader::Section;
 use super::value::quoted;
+use super::{FaultEntry, Scenario};
 use contract::program::OutsideService;
+use kernel::FaultKind;
 
 /// The service runs no program, so it takes no other key than these.
 const KEYS: [&str; 2] = ["outside", "aliases"];
@@ -26,6 +28,17 @@ pub(super) fn read(section: &Section<'_>) -> Option<OutsideService> {
         }
     }
     Some(OutsideService { effects: Some(effects), lists_received: false })
+}
+
+/// Every provider fails now and then, so a file whose seeds draw their faults need not ask for that.
+pub(super) fn imply_errors(scenario: &mut Scenario) {
+    let targets = scenario.nodes_where(|group, _| group.is_outside);
+    let is_drawn = |fault: &FaultEntry| !fault.scripted && !fault.is_disabled() && fault.fault_kind().is_some();
+    let is_listed = scenario.faults.iter().any(|fault| fault.fault_kind() == Some(FaultKind::OutsideError));
+    let draws_faults = scenario.swarm.faults && !scenario.stores_a_run() && scenario.faults.iter().any(is_drawn);
+    if draws_faults && !is_listed && !targets.is_empty() {
+        scenario.faults.push(FaultEntry { is_implied: true, ..FaultEntry::new(FaultKind::OutsideError, targets) });
+    }
 }
 
 fn is_request(text: &str) -> bool {

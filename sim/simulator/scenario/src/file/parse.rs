@@ -61,6 +61,7 @@ fn read(path: &str, source: &str, file: &DeTable<'_>, top: &Section<'_>) -> Scen
     application::add_groups(top, RoleKind::Workload, &mut groups);
     for group in &mut groups {
         group.is_spared = super::servers::is_spared(file, group.role.name);
+        group.is_outside = super::servers::is_outside(file, group.role.name);
     }
     let is_application = application::is_one(top);
     let mut scenario = Scenario {
@@ -82,6 +83,8 @@ fn read(path: &str, source: &str, file: &DeTable<'_>, top: &Section<'_>) -> Scen
     super::program::read(top, &mut scenario);
     application::complete(top, &mut scenario);
     scenario.kind = super::ScenarioKind::of(&scenario.groups);
+    parse_fault::check_long_faults(top, &scenario);
+    super::outside::imply_errors(&mut scenario);
     super::steps::read(top, &mut scenario);
     scenario.migrate();
     scenario

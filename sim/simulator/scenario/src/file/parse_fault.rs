@@ -23,7 +23,10 @@ pub(crate) fn read_fault(section: &Section<'_>, scenario: &Scenario) -> Option<F
     refuse(section, kind, "peers", takes_peers, "not a link fault", "leave it out; faults of links have peers:");
     let variant = read_variant(section, kind);
     check_before(section, kind, variant);
-    let mut targets = read_targets(section, scenario, variant);
+    let mut targets = match kind {
+        FaultKind::OutsideError => read_services(section, scenario),
+        _ => read_targets(section, scenario, variant),
+    };
     let peers = read_peers(section, scenario, kind, &mut targets);
     check_damage(section, scenario, kind, &targets);
     let fault = FaultEntry {
@@ -35,7 +38,7 @@ pub(crate) fn read_fault(section: &Section<'_>, scenario: &Scenario) -> Option<F
         ..FaultEntry::of(EntryKind::Fault { kind, variant, after: read_after(section), peers }, targets)
     };
     let fault = read_schedule(section, fault);
-    check_points(section, &fault);
+    check_timing(section, &fault);
     Some(fault)
 }
 
@@ -59,12 +62,49 @@ pub(super) fn read_targets(section: &Section<'_>, scenario: &Scenario, variant: 
     targets
 }
 
-fn check_points(section: &Section<'_>, fault: &FaultEntry) {
-    let is_refused = fault.options.points == Some(true) && !fault.can_aim_at_points();
-    if let Some(place) = section.key_place("points").filter(|_| is_refused) {
-        let help = "`points` is for a process_crash or power_loss of one node, without `variant`, `at`, `every`, \
-                    `operations`, `after` and `before`";
-        section.push("this fault has no `points`".to_owned(), place, "leave it out", Some(help.to_owned()));
+/// Reads the key `target` of the fault `outside_error`.
+fn read_services(section: &Section<'_>, scenario: &Scenario) -> Vec<NodeId> {
+    let services = scenario.nodes_where(|group, _| group.is_outside);
+    let targets = read_nodes(section, scenario, "target").unwrap_or_else(|| services.clone());
+    if services.is_empty() || targets.iter().any(|node| !services.contains(node)) {
+        let place = section.key_place("target").unwrap_or_else(|| section.place.clone());
+        let help = "it is for a role such as program.payments.outside = true".to_owned();
+        section.push("`outside_error` needs an outside service".to_owned(), place, "has none", Some(help));
+    }
+    targets
+}
+
+fn check_timing(section: &Section<'_>, fault: &FaultEntry) {
+    let FaultOptions { points, long, .. } = fault.options;
+    for (key, is_refused, kinds) in [
+        (
+            "points",
+            points == Some(true) && !fault.can_aim_at_points(),
+            "pause or partition of one node, without `variant`",
+        ),
+        (
+            "long",
+            long == Some(true) && !fault.can_be_long(),
+            "pause, partition, disk_full or outside_error of one node, without `points`",
+        ),
+    ] {
+        if let Some(place) = section.key_place(key).filter(|_| is_refused) {
+            let help = format!(
+                "`{key}` is for a process_crash, power_loss, {kinds}, `at`, `every`, `operations`, `after` and `before`"
+            );
+            section.push(format!("this fault has no `{key}`"), place, "leave it out", Some(help));
+        }
+    }
+}
+
+/// Only steps show whether a system has recovered from a long fault.
+pub(super) fn check_long_faults(top: &Section<'_>, scenario: &Scenario) {
+    if scenario.kind.has_steps() || scenario.faults.iter().all(|fault| fault.options.long != Some(true)) {
+        return;
+    }
+    for place in top.sections("fault", super::keys::FAULT).iter().filter_map(|section| section.key_place("long")) {
+        let help = Some(r#"write its length instead, as in lasts = "10s..2m""#.to_owned());
+        top.push("`long` needs a role with a `step`".to_owned(), place, "leave it out", help);
     }
 }
 
@@ -85,9 +125,8 @@ fn read_variant(section: &Section<'_>, kind: FaultKind) -> Option<FaultVariant> 
 }
 
 fn check_before(section: &Section<'_>, kind: FaultKind, variant: Option<FaultVariant>) {
-    let is_crash = |kind| matches!(kind, FaultKind::ProcessCrash | FaultKind::PowerLoss);
-    refuse(section, kind, "before", is_crash, "leave it out", "faults that cut off a call:");
-    let Some(place) = section.key_place("before").filter(|_| is_crash(kind)) else { return };
+    refuse(section, kind, "before", FaultKind::is_crash, "leave it out", "faults that cut off a call:");
+    let Some(place) = section.key_place("before").filter(|_| kind.is_crash()) else { return };
     let why = if variant == Some(FaultVariant::Sigterm) {
         "a SIGTERM cuts off no call"
     } else if section.name("scope").is_some_and(|(scope, _)| scope != "node") {

@@ -98,14 +98,16 @@ impl<'a> Reader<'_, 'a> {
         let mut executable = executable::read(section, &self.scenario.groups[group].role, options, &self.bases())?;
         let mut numbers = executable.draws.clone();
         numbers.insert("id".to_owned(), 0);
-        executable.application = application::read(section, executable.kind, |key, value| {
+        let command = |key: &str, value: &Placed<'_>| {
             let command = self.text(&format!("`{key}`"), value)?;
             if let Err(why) = template::fill_step(&command, (key == "step").then_some(&numbers)) {
                 self.reject(&why, value.span(), "a `step` has {{step.id}}, and {{step.NAME}} for each of its `draws`");
             }
             Some(command)
-        });
-        if let Some(container) = &executable.container {
+        };
+        executable.other_command = section.get("other_command").and_then(|value| command("other_command", value));
+        executable.application = application::read(section, executable.kind, command);
+        for container in executable.container.iter().chain(&executable.other_container) {
             container::check(section, container, executable.application.main == Main::Path, has_args);
             // So a token tells whether another machine has the same image.
             let digest = container.image.digest.as_deref().unwrap_or_default();

@@ -138,8 +138,11 @@ fn programs(registry: &Registry) -> Value {
     properties["draws"]["additionalProperties"] = json!({ "type": "integer", "minimum": 1 });
     properties["core"]["enum"] = json!(["all", "majority", "one"]);
     let received = json!({ "type": "object", "properties": { "received": text }, "required": ["received"], "additionalProperties": false });
+    let times = json!({ "ticks": text, "every": text, "offset": text });
+    let ticks =
+        json!({ "type": "object", "properties": times, "required": ["ticks", "every"], "additionalProperties": false });
     properties["finally"]["type"] = json!(["string", "object"]);
-    properties["finally"]["anyOf"] = json!([text, received]);
+    properties["finally"]["anyOf"] = json!([text, received, ticks]);
     properties["outside"]["type"] = json!(["boolean", "string", "array"]);
     properties["env"]["additionalProperties"] = text;
     json!({ "type": "object", "additionalProperties": program })

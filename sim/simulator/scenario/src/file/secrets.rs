@@ -87,7 +87,9 @@ fn texts_of(spec: &mut ProgramSpec) -> Vec<&mut String> {
     if let Some(executable) = spec.executable.as_mut().map(Arc::make_mut) {
         let application = &mut executable.application;
         texts.extend(if let Main::Command(command) = &mut application.main { Some(command) } else { None });
-        texts.extend(application.step.iter_mut().chain(&mut executable.start.health));
+        texts.extend(
+            application.step.iter_mut().chain(&mut executable.start.health).chain(&mut executable.other_command),
+        );
         texts.extend(application.finally.iter_mut().map(|check| &mut check.command));
     }
     texts

@@ -26,6 +26,10 @@ pub(super) fn is_spared(file: &DeTable<'_>, role: &str) -> bool {
     stated.map_or(has(file, role, "outside") || is_tester && has_other_server, |gets_faults| !gets_faults)
 }
 
+pub(super) fn is_outside(file: &DeTable<'_>, role: &str) -> bool {
+    has(file, role, "outside")
+}
+
 fn roles<'a>(file: &'a DeTable<'_>) -> impl Iterator<Item = &'a str> {
     let programs = file.get("program").and_then(|it| it.get_ref().as_table());
     programs.into_iter().flatten().map(|(role, _)| &**role.get_ref())

@@ -122,7 +122,8 @@ settings! {
 
     [limits: LimitsOptions, LIMITS]
     requests: Form::Numbers(1, 1_000_000_000) => limits.requests, "The number of operations of all clients together.";
-    safety: Form::Time => limits.safety, "The most virtual time during which faults are injected.";
+    safety: Form::Time => limits.safety,
+        "The most virtual time during which faults are injected. With executables, each fault then lasts to its end.";
     liveness: Form::Time => limits.liveness,
         "Virtual time in which the system must finish its work once the faults have ended.";
     events: Form::Integer(1, 1_000_000_000_000) => limits.events,
@@ -134,6 +135,9 @@ settings! {
     watch as Duration: Form::Time,
         "For how long a run then watches an application for late or repeated jobs, with leaps of all clocks; 12h if \
          left out.";
+    extra_steps as bool: Form::Switch,
+        "Takes each `step` more often than `requests` says: around long faults, in a burst in some seeds, and during the \
+         watch. True if left out.";
     backoff as bool: Form::Switch,
         "An executable that keeps failing at its start waits ever longer for the next one. True if left out.";
 
@@ -208,6 +212,8 @@ settings! {
         "Delays each line of /dev/steps by up to 16 ms in some seeds. On by default if `faults` or `knobs` is.";
     omit as bool: Form::Switch,
         "Leaves out some values of an executable's `draws` in some seeds. On by default if `faults` or `knobs` is.";
+    children as bool: Form::Switch,
+        "Lets the crashes of an application kill only a child process in some seeds. Follows `faults` if left out.";
 
     [budget: BudgetOptions, BUDGET]
     damage: Form::Damage, "How many nodes of a role may lose durable data in one run: role = number.";
@@ -287,8 +293,12 @@ repeated! {
         "Lets a crash or power loss wait up to 1 s, and come just before its victim's next `send`, `write`, \
          `truncate`, `name` (a change of a directory) or `sync`. `sync 3` is the third one.";
     points as bool: Form::Switch,
-        "Lets a crash or power loss come at the distinct points at which its victim works on a step, instead of by the \
-         clock. If left out, three of four seeds do so in a scenario with a `step`, unless other keys say when it comes.";
+        "Lets a crash, power loss, pause or partition come at the distinct points at which its victim works on a step, \
+         instead of by the clock. If left out, some seeds of a scenario with programs do so, unless other keys say when \
+         it comes.";
+    long as bool: Form::Switch,
+        "Lets the fault last from 10 s to 20 minutes, and come again only after the system has recovered. If left out, \
+         some seeds of a scenario with a `step` do so, unless other keys say when it comes or that it is short.";
     at: Form::Span,
         "When a single occurrence is due, in every seed. A crash or power loss may then wait briefly for the node's \
          next sends or writes, unless `scope` is `zone` or `all`.";
@@ -357,7 +367,7 @@ repeated! {
          Beside `command`, it runs on the server's own node.";
     finally: Form::Text,
         "A shell command that must pass after healing; or `{ received = COMMAND }`, which prints the ids of the steps \
-         that took effect.";
+         that took effect; or `{ ticks = COMMAND, every = TIME }`, which prints the Unix time of each run of a periodic job.";
     test_template: Form::Text,
         "A folder of scripts for Antithesis, in place of `step` and `finally`: a path from the scenario's folder, or an \
          absolute one in the role's image.";
@@ -373,6 +383,8 @@ repeated! {
     faults as bool: Form::Switch,
         "If false, no fault or action hits this role, as with a managed database. Others can still be cut off from it.";
     other_path: Form::Text, "The executable that a node runs during the fault `version_skew`.";
+    other_command: Form::Text, "The shell command that a node runs in place of `command` during the fault `version_skew`.";
+    other_image: Form::Text, "The image that a node runs in place of `image` during the fault `version_skew`.";
     mounts: Form::Settings,
         "Files and folders of this machine that an executable may read, as path on the node = path on this machine.";
     draws: Form::Settings, "Adds random numbers to each step, as name = exclusive upper bound.";

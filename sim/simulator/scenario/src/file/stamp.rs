@@ -3,9 +3,9 @@
 //! There is one simulator, and no run depends on this number. It only tells which defaults a stored run had, and whether
 //! a correction of the simulator can explain that it ends differently now.
 
-use crate::file::{NodeGroup, Scenario};
+use crate::file::{FaultEntry, NodeGroup, Scenario};
 use crate::units::Bounds;
-use kernel::Profile;
+use kernel::{FaultKind, Profile};
 use serde::{Deserialize, Serialize};
 use std::fmt;
 
@@ -28,6 +28,8 @@ impl Stamp {
     const DRAWN_MIX: Stamp = Stamp(10);
     /// From here on, most seeds of an application give its crashes `points`.
     const POINTS: Stamp = Stamp(12);
+    /// From here on, seeds draw long faults, aimed delays, killed children, errors of outside services and extra steps.
+    const LONG_FAULTS: Stamp = Stamp(13);
 
     /// Parses the stamp of a token.
     pub(crate) fn parse(text: &str) -> Result<Stamp, String> {
@@ -104,17 +106,18 @@ impl Scenario {
                 self.migration.settings.push("knobs.store.mix = 0");
             }
         }
-        let drawn = Vec::from_iter((0..self.faults.len()).filter(|slot| self.draws_points(&self.faults[*slot])));
-        if stamp < Stamp::POINTS && !drawn.is_empty() {
-            for slot in drawn {
-                self.faults[slot].options.points = Some(false);
-            }
-            self.migration.settings.push("fault.points = false");
+        let is_earlier = stamp < Stamp::LONG_FAULTS;
+        if is_earlier {
+            self.state_fault_defaults_of(stamp);
         }
+        let lacked_extra_steps = is_earlier && !self.extra_step_takers().is_empty();
+        let spared_children = is_earlier && self.kills_children() && self.faults.iter().any(FaultEntry::may_kill_child);
         let lacked_backoff = stamp < Stamp::BACKOFF && self.groups.iter().any(NodeGroup::is_executable_server);
         let (conditions, had_fixed_steps) = (self.conditions(), stamp < Stamp::VARIED_STEPS);
         for (was_off, key, setting) in [
             (lacked_backoff, &mut self.options.limits.backoff, "limits.backoff = false"),
+            (lacked_extra_steps, &mut self.options.limits.extra_steps, "limits.extra_steps = false"),
+            (spared_children, &mut self.options.swarm.children, "swarm.children = false"),
             (had_fixed_steps && conditions.has_rests, &mut self.options.swarm.rests, "swarm.rests = false"),
             (had_fixed_steps && conditions.omits_values, &mut self.options.swarm.omit, "swarm.omit = false"),
         ] {
@@ -123,6 +126,30 @@ impl Scenario {
                 self.migration.settings.push(setting);
             }
         }
+    }
+
+    fn state_fault_defaults_of(&mut self, stamp: Stamp) {
+        let knobs = Vec::from_iter(self.groups.iter().map(|group| group.knobs(|_, set| set.least)));
+        let has_programs = || self.kind.has_executables() || self.build(&knobs).is_ok_and(|plan| plan.has_programs());
+        let (mut faults, mut settings) = (self.faults.clone(), Vec::new());
+        for fault in &mut faults {
+            if fault.is_implied && !fault.is_disabled() {
+                fault.limit = Some(0);
+                settings.push("no fault `outside_error`");
+            }
+            if self.draws_points(fault) && (stamp < Stamp::POINTS || !fault.is(FaultKind::is_crash)) && has_programs() {
+                fault.options.points = Some(false);
+                settings.push("fault.points = false");
+            }
+            if self.draws_long(fault) {
+                fault.options.long = Some(false);
+                settings.push("fault.long = false");
+            }
+        }
+        settings.sort_unstable();
+        settings.dedup();
+        self.faults = faults;
+        self.migration.settings.extend(settings);
     }
 
     /// The text of this scenario with the current stamp. It keeps the form of the `source` if it can.

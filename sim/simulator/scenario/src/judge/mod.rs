@@ -200,7 +200,7 @@ impl Judge {
             if self.working.is_empty() {
                 self.exposure.note_clients_done(seen.at);
             }
-        } else if seen.mark.kind == BOOT {
+        } else if seen.mark.kind == BOOT || (self.setup.is_some() && seen.mark.kind == BEGAN) {
             self.done.remove(&seen.process);
         } else if seen.mark.kind == host_files::KIND {
             self.host_files.see(&seen.mark);

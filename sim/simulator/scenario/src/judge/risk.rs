@@ -5,8 +5,9 @@ use super::activity::Sign;
 use super::tested::{Risk, Usage};
 use crate::file::Scenario;
 use crate::programs::node_logs::node_of;
-use contract::plan::{Plan, RoleKind};
+use contract::plan::RoleKind;
 use contract::{ProcessId, Time};
+use kernel::World;
 
 impl Judge {
     /// Whether a client does more than wait for its `finally`.
@@ -44,14 +45,24 @@ impl Judge {
         self.workers().map(|client| self.activity.last_success(client)).min()
     }
 
+    /// Learns that a client has been asked for more steps.
+    pub(crate) fn expect_more_of(&mut self, client: ProcessId) {
+        self.done.remove(&client);
+    }
+
     /// Counts what a simulated run of executables has put at risk, once it has ended.
-    pub(crate) fn count_risk(&mut self, scenario: &Scenario, plan: &Plan, is_disturbed: bool) {
+    pub(crate) fn count_risk(&mut self, scenario: &Scenario, world: &World) {
         if self.setup.is_none() {
             return;
         }
+        let (plan, is_disturbed) = (world.plan(), world.fault_counts().iter().any(|(_, count)| count.fired > 0));
+        let (acknowledged, early) = self.final_checks.jobs_under_faults();
+        let jobs = early.filter(|_| is_disturbed).map(|early| (acknowledged, early));
         let mut risk = Risk {
             expects_crashes: self.exposure.expects_crashes,
-            jobs: self.final_checks.jobs_under_faults().filter(|_| is_disturbed),
+            jobs,
+            other_jobs: if jobs.is_none() { acknowledged } else { 0 },
+            longest_outage: world.longest_outage(),
             lateness: self.final_checks.lateness(scenario.limits.liveness),
             ..self.risk.clone()
         };

@@ -1,17 +1,14 @@
 //! Makes sure that a failure late in the watch is the application's, and no effect of the watch itself.
 //!
-//! A leap of the clocks wakes watchdogs, and makes a job overdue that is still running. So a failure after one counts only
-//! if a thorough watch from before the leap fails too.
+//! A leap of the clocks wakes watchdogs, makes a job overdue that is still running, and passes over the task that would
+//! have done it. So a failure after one counts only if a more careful watch from before the leap fails too.
 
 use super::control::{Control, control_run};
-use crate::application::watch_plan::AWAKE;
+use crate::application::watch_plan::{AWAKE, TRIAL_LEAP};
 use crate::engine::route::{WatchChange, WatchMode};
+use crate::engine::schedule::WatchState;
 use crate::engine::{End, Engine};
-use contract::Duration;
 use oracles::Violation;
-
-/// A leap also brings periodic tasks forward, so without it the same failure may come this much later.
-const MARGIN: Duration = Duration::from_secs(300);
 
 /// A run that is over.
 pub(super) struct Attempt {
@@ -32,11 +29,13 @@ pub(super) fn confirm(mut first: Attempt, control: &Control<'_>, run_out: &dyn F
     let is_loss = violation.is_some_and(|it| it.loss || first.run.judge.final_checks.has_always_failed());
     let mode = if is_loss { WatchMode::Thorough } else { WatchMode::NoLeapDuringJobs };
     let Some(mut again) = first.repeated(mode, control).map(run_out) else { return first.run };
-    // Watchdogs have short timeouts, so a system that has survived one leap does not mind them.
-    if again.run.schedule.watch().is_some_and(|watch| watch.leaps == 1) {
-        let mode = WatchMode::NoLeapUntil(again.run.world().now() + MARGIN);
-        if let Some(awake) = again.repeated(mode, control) {
-            again = run_out(awake);
+    if let Some(WatchState { leaps, suspect_landing: Some(landing), .. }) = again.run.schedule.watch() {
+        // A leap also brings periodic tasks forward, so without it the same failure may come later.
+        let until = (if leaps == 1 { again.run.world().now() } else { landing }) + TRIAL_LEAP;
+        if let Some(awake) = again.repeated(WatchMode::NoLeapUntil(until), control).map(run_out) {
+            // Work that is also left without the leap was not lost by it.
+            let is_cleared = (is_loss || leaps > 1) && awake.run.judge.risk.doubt.is_some();
+            again = if is_cleared { again } else { awake };
         }
     }
     if ends_alike(&first.run, &again.run) { first.run } else { again.run }
@@ -47,12 +46,15 @@ impl Attempt {
     fn repeated(&mut self, mode: WatchMode, control: &Control<'_>) -> Option<Engine> {
         let has_failed = matches!(self.run.end(), Some(End::Violated | End::NotConverged | End::Panicked(_)));
         let mut again = self.before_leap.take().filter(|_| has_failed)?;
-        let may_have_long_jobs = mode.is_thorough() && !self.run.judge.final_checks.has_passed_within(AWAKE);
+        let may_have_long_jobs =
+            !matches!(mode, WatchMode::NoLeapUntil(_)) && !self.run.judge.final_checks.has_passed_within(AWAKE);
         let has_quick_jobs = may_have_long_jobs
             && again.schedule.watch()?.is_control_cheaper
             && !self.run.world().decisions().is_empty()
             && has_finished_quickly(&control_run(control.of(&self.run)));
         again.alarm = self.run.later_alarm();
+        // Its hour may cost more than a whole run.
+        again.alarm = again.later_alarm();
         again.route.watch_changes.push(WatchChange { mode, has_quick_jobs });
         again.announce("the watch is repeated without its leaps");
         Some(again)
@@ -61,7 +63,10 @@ impl Attempt {
 
 fn has_finished_quickly(run: &Engine) -> bool {
     let checks = &run.judge.final_checks;
-    run.schedule.watch().is_some_and(|watch| checks.news_at <= watch.began + AWAKE) && checks.has_passed_within(AWAKE)
+    checks.has_passed_within(AWAKE)
+        && checks.lateness(AWAKE).jobs == 0
+        && checks.missing().is_empty()
+        && checks.early_failures().next().is_none()
 }
 
 fn ends_alike(one: &Engine, other: &Engine) -> bool {

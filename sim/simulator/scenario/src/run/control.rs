@@ -40,7 +40,7 @@ impl<'a> Control<'a> {
         let mut control = (self.start)();
         control.forget_recording();
         control.set_patience(None);
-        (control.alarm, control.route.is_control) = (run.later_alarm(), true);
+        control.alarm = run.later_alarm();
         control.announce("the run is repeated without faults");
         control.calm(run.seed, None);
         control

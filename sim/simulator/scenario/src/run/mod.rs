@@ -99,7 +99,7 @@ impl Scenario {
     /// Builds the verdict of a run that has ended.
     pub fn finish(&self, seed: u64, ended: Ended) -> Finished {
         let Ended { world, mut judge, end, healed_at, findings, circumstances, watched_for, .. } = ended;
-        judge.count_risk(self, world.plan(), world.fault_counts().iter().any(|(_, count)| count.fired > 0));
+        judge.count_risk(self, &world);
         let measured = Verdict {
             virtual_time: world.now().0,
             time_under_faults: time_under_faults(&world, healed_at.unwrap_or(world.now())),
@@ -156,7 +156,7 @@ fn locate_failure(verdict: &mut Verdict, end: &End, world: &World, judge: &Judge
         let time = show_roughly(time);
         verdict.extend([Finding::detail(match violation.loss && judge.final_checks.has_listed() {
             true => format!("{}, even {time} after the faults and the last step", judge.final_checks.absence()),
-            false => format!("that was seen {time} after the faults and the last step"),
+            false => format!("that was seen {time} after the faults"),
         })]);
     }
 }

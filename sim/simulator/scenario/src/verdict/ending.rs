@@ -142,6 +142,8 @@ impl Verdict {
             doubts.push(Finding::new(FindingKind::Untested, format!("oracle {oracle} judged nothing")).by(oracle));
         }
         doubts.extend(Finding::each(FindingKind::Untested, tested.into_iter().flat_map(Tested::run_gaps)));
+        // Even a saved run has not passed if its watch could not decide.
+        doubts.extend(Finding::each(FindingKind::Untested, judge.risk.doubt.clone().filter(|_| tested.is_none())));
         for (oracle, count) in &self.undecided {
             let message =
                 format!("oracle {oracle} left {} undecided: {}", counted(count, "fact"), how_to_decide(oracle));

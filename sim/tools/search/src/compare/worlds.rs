@@ -45,7 +45,7 @@ pub fn keep_attempted(drawn: &mut Drawn, attempted: &[(FaultKind, FaultCount)]) 
             fault.after = None;
             fault.operations = None;
             fault.before = None;
-            fault.at_points = false;
+            (fault.at_points, fault.is_long) = (false, false);
         }
     }
 }

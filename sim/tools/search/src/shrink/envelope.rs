@@ -9,7 +9,7 @@ use contract::NodeId;
 use contract::knobs::Knob;
 use contract::plan::RoleKind;
 use contract::time::{Duration, nanos};
-use kernel::Span;
+use kernel::{LONG, Span};
 use scenario::file::knob::reach;
 use scenario::units::Bounds;
 use scenario::{Drawn, FaultEntry, NodeGroup, Scenario, draw};
@@ -170,12 +170,15 @@ impl Envelope<'_> {
         let drawn = |span: Span| if self.0.swarm.faults { draw::stretch_of(span) } else { span };
         // A fault that keeps pace with the operations may follow its last occurrence at once.
         let has_tempo = self.0.draws_tempo() && source.every.is_none() && source.procedure().is_none();
-        let keeps_pace = has_tempo || source.options.operations.is_some() || source.options.points == Some(true);
+        let keeps_pace = has_tempo || source.options.operations.is_some() || source.has_no_schedule();
         let earliest = source.every.filter(|_| !keeps_pace).map_or(Duration::ZERO, |every| every.least);
+        let longest = drawn(usual.lasts).most;
+        let may_be_long = source.options.long == Some(true) || self.0.draws_long(source);
+        let longest = if may_be_long { longest.max(LONG.most) } else { longest };
         Timing {
             first: source.every.filter(|_| source.scripted).unwrap_or(Span { least: earliest, most: Duration::MAX }),
             gap: if keeps_pace { Duration::ZERO } else { source.every.unwrap_or(drawn(usual.every)).least },
-            lasts: source.lasts.unwrap_or(Span { least: Duration::ZERO, most: drawn(usual.lasts).most }),
+            lasts: source.lasts.unwrap_or(Span { least: Duration::ZERO, most: longest }),
         }
     }
 
@@ -228,8 +231,9 @@ pub struct Floor {
 impl Timing {
     fn allows(&self, fault: &FaultEntry) -> bool {
         // One crash at a point may follow another at once.
-        let every = fault.every.or((fault.options.points == Some(true)).then(|| Span::exactly(Duration::ZERO)));
-        let (Some(every), Some(lasts)) = (every, fault.lasts) else { return false };
+        let every = fault.every.or(fault.has_no_schedule().then(|| Span::exactly(Duration::ZERO)));
+        let lasts = fault.lasts.or((fault.options.long == Some(true)).then_some(LONG));
+        let (Some(every), Some(lasts)) = (every, lasts) else { return false };
         covers(self.first, every) && covers(self.lasts, lasts) && (fault.limit == Some(1) || every.least >= self.gap)
     }
 }

@@ -57,7 +57,7 @@ fn scripted(base: &Scenario, decision: &Decision, lasts: Duration, key: u32, bef
     moved.key = Some(key);
     moved.occurrences = None;
     moved.options.operations = None;
-    moved.options.points = None;
+    (moved.options.points, moved.options.long) = (None, None);
     moved.options.before = moved.options.before.or(before.map(|cut| cut.effect.into()));
     if let Some(occurrences) = &mut old.occurrences {
         occurrences.remove(&(decision.key as u32));

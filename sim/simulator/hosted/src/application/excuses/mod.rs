@@ -10,6 +10,7 @@
 //! | got a reply that reports an outage, such as HTTP 503 | the same |
 //! | waited for a reply or for its disk, so that a timeout may have expired | held that up: see `exchanges` |
 //! | found any other connection closed | ended the peer |
+//! | seen a child die | killed that child |
 //!
 //! A thread shares its errors with its process. A process hands them to its children, to the parent that sees it fail,
 //! and to whoever reads what it sends on the same node.
@@ -75,6 +76,7 @@ enum Effect {
     BrokenConnection(ProcessId),
     ErrorReply(ProcessId),
     Delay,
+    KilledChild,
 }
 
 impl Excuses {
@@ -169,6 +171,13 @@ impl Excuses {
     pub fn note_sync(&mut self, cx: &Context<'_>) {
         if let Some(errors) = self.errors.get_mut(&cx.linux.process().id) {
             errors.retain(|error| error.effect != Effect::DiskError || cx.now() <= error.at + AFTERMATH);
+        }
+    }
+
+    /// The current process is about to be killed. Its exit hands that to its parent.
+    pub fn note_kill(&mut self, cx: &mut Context<'_>) {
+        if let Some(fault) = cx.linux.outside().fault_behind(Symptom::Exit(cx.setup.me), RECOVERY) {
+            self.add(cx, fault, Effect::KilledChild);
         }
     }
 
@@ -270,6 +279,7 @@ impl Effect {
             Effect::BrokenConnection(_) => "made one of its connections fail",
             Effect::ErrorReply(_) => "made one of its requests fail",
             Effect::Delay => "kept it waiting",
+            Effect::KilledChild => "killed one of its processes",
         }
     }
 }

@@ -66,7 +66,8 @@ struct Control {
 /// What the stub and the vDSO use without asking the simulator.
 #[derive(Clone, Copy, Default, PartialEq, Eq)]
 pub(super) struct Counters {
-    /// The clocks of the vDSO in nanoseconds, and how often it may still read them. That count may fall below zero.
+    /// What the clocks of the vDSO show at its last reading, in nanoseconds, and how many readings are left. That count
+    /// may fall below zero.
     pub monotonic: usize,
     pub wall: usize,
     pub readings: usize,
@@ -133,6 +134,7 @@ std::arch::global_asm!(
     MONOTONIC = const offset_of!(Control, monotonic),
     WALL = const offset_of!(Control, wall),
     READINGS = const offset_of!(Control, readings),
+    READING = const crate::linux::READING_NANOS,
     STEPS = const offset_of!(Control, steps),
     TOKEN = const offset_of!(Control, token),
     FRAME = const offset_of!(Control, frame),

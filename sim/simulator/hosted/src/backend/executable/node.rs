@@ -17,7 +17,7 @@ use crate::backend::x86::{self, TRAP};
 use crate::linux::call::{Call, Stop};
 use crate::linux::signals::Delivery;
 use crate::linux::threads::ThreadId;
-use crate::linux::{Next, Os, Problem, SPIN_LIMIT};
+use crate::linux::{Next, Os, Problem, READING_NANOS, SPIN_LIMIT};
 use crate::setup::Command;
 use contract::Time;
 use contract::time::nanos;
@@ -212,6 +212,7 @@ impl Node {
         }
         let event = self.run(thread);
         let _caller = self.caller(thread);
+        self.os.spend_readings();
         // Real time has decided what an overrun has stored, so that must not reach the disk.
         if matches!(event, Event::Silent) {
             self.os.note_overrun();
@@ -255,11 +256,12 @@ impl Node {
         let now = self.os.outside.now;
         let wall = self.wall.filter(|(at, _)| *at == now).map(|(_, wall)| wall);
         let wall = wall.unwrap_or_else(|| nanos(self.os.clock(libc::CLOCK_REALTIME)));
-        self.wall = Some((now, wall));
         let readings = self.os.pace.free_readings();
         let countdown = self.take_countdown(thread);
-        let monotonic = nanos(self.os.clock(libc::CLOCK_MONOTONIC)) as usize;
-        let clocks = Counters { monotonic, wall: wall as usize, readings: readings as usize, steps: 0 };
+        let [monotonic, last_wall] = [nanos(self.os.clock(libc::CLOCK_MONOTONIC)), wall]
+            .map(|clock| clock.saturating_add(u64::from(readings) * READING_NANOS) as usize);
+        let clocks = Counters { monotonic, wall: last_wall, readings: readings as usize, steps: 0 };
+        self.os.note_running();
         let mut slice = TimeSlice::new(clocks, countdown, thread.cycle.take());
         self.os.begin_slice(thread.context[REG_RSP]);
         if self.os.busy.is_stepping() {
@@ -285,8 +287,10 @@ impl Node {
         if let Some(accesses) = accesses {
             accesses.finish(self.space(thread));
         }
-        let left = slice.counters.readings as isize;
-        self.os.pace.count_readings(readings - left.clamp(0, readings as isize) as u32);
+        let used = readings - (slice.counters.readings as isize).clamp(0, readings as isize) as u32;
+        self.os.pace.count_readings(used);
+        self.os.take_readings(used);
+        self.wall = Some((self.os.outside.now, wall + u64::from(used) * READING_NANOS));
         event
     }
 

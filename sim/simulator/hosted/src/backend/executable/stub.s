@@ -173,6 +173,8 @@
     js .Ltrap
     mov r9, [rcx + {READINGS}]
     mov rax, [rcx + r8]
+    imul rdx, r9, {READING}
+    sub rax, rdx
     xor edx, edx
     mov ecx, 1000000000
     div rcx

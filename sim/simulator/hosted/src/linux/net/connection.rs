@@ -143,12 +143,14 @@ impl Connection {
         }
         (self.quiet_since, self.keepalives) = (wire.now(), 0);
         let (was_writable, was_finished) = (self.is_writable(), self.sender.is_finished());
+        // Linux begins a connection in its mode of quick acknowledgements.
+        let is_first_data = is_new_data && self.receiver.expected == 0;
         let arrival = (content.span() > 0).then(|| self.receiver.accept(seq, content));
         let has_arrived = matches!(arrival, Some(Arrival::InOrder | Arrival::FilledGap));
         let is_last = self.receiver.has_fin && self.sender.is_shut();
         match arrival {
             None if flag != Flag::Prompt => {}
-            Some(Arrival::InOrder) if flag != Flag::Prompt && !is_last => {
+            Some(Arrival::InOrder) if flag != Flag::Prompt && !is_last && !is_first_data => {
                 self.ack_at.get_or_insert(wire.now() + ACK_DELAY);
             }
             _ => self.acknowledge(wire),

@@ -2,7 +2,7 @@
 
 use super::connection::State;
 use super::{Kind, Net, Socket};
-use crate::linux::{Flow, IoError, Observation, Os, SocketEvent, SocketId, Transfer};
+use crate::linux::{Flow, IoError, Observation, Os, Response, SocketEvent, SocketId, Transfer};
 
 impl Net {
     /// `None` unless the socket is a TCP connection.
@@ -56,21 +56,41 @@ impl Os {
         if connection.state == State::Established && !connection.is_orphan {
             let input = connection.receiver.input.first(usize::MAX);
             connection.consume(input.len(), &mut self.outside);
-            let response = self.with_observer(|observer, _| observer.serve(name, input)).unwrap_or_default();
-            let connection = self.net.connection(id);
-            if !response.bytes.is_empty() {
-                connection.sender.push(response.bytes);
-            }
-            if response.closes || connection.is_read_closed() {
-                connection.close(false, &mut self.outside);
-            } else {
-                connection.transmit(&mut self.outside);
-            }
+            let response = self.with_observer(|observer, linux| observer.serve(linux, name, input));
+            self.send_response(id, response.unwrap_or_default());
         }
+        self.finish_serving(id);
+    }
+
+    /// Sends the rest of a response, unless the connection with this name is gone.
+    pub(in crate::linux) fn respond(&mut self, name: u64, response: Response) {
+        let is_open = |socket: &Option<Socket>| {
+            let Some(Socket { kind: Kind::Connection(it), .. }) = socket else { return false };
+            it.names.from == name && it.state == State::Established && !it.is_orphan
+        };
+        if let Some(id) = self.net.sockets.iter().position(is_open).map(SocketId) {
+            self.send_response(id, response);
+            self.finish_serving(id);
+        }
+    }
+
+    fn send_response(&mut self, id: SocketId, Response { bytes, closes, is_unfinished }: Response) {
+        let connection = self.net.connection(id);
+        if !bytes.is_empty() {
+            connection.sender.push(bytes);
+        }
+        if closes || connection.is_read_closed() && !is_unfinished {
+            connection.close(false, &mut self.outside);
+        } else {
+            connection.transmit(&mut self.outside);
+        }
+    }
+
+    fn finish_serving(&mut self, id: SocketId) {
         let connection = self.net.connection(id);
         connection.is_orphan |= connection.state == State::Closed;
-        let is_closed = connection.is_orphan;
+        let served = SocketEvent::Served { connection: connection.names.from, is_closed: connection.is_orphan };
         self.net.settle(id);
-        self.observe(Observation::Socket(SocketEvent::Served { connection: name, is_closed }));
+        self.observe(Observation::Socket(served));
     }
 }

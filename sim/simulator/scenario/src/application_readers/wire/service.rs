@@ -5,6 +5,7 @@
 use super::http::{HEADERS_MAX, take_chunks};
 use crate::application_readers::handovers::step_ids;
 use crate::mask::Mask;
+use contract::machine::OutsideError;
 use contract::program::OutsideService;
 use httparse::{EMPTY_HEADER, Header, Status};
 use serde_json::json;
@@ -17,6 +18,9 @@ const REQUEST_MAX: usize = 4 << 20;
 const TLS_HANDSHAKE: u8 = 0x16;
 const SHOWN_CHARS: usize = 100;
 const OK: &str = "200 OK";
+const RATE_LIMITED: &str = "429 Too Many Requests";
+const FAILED: &str = "500 Internal Server Error";
+const UNAVAILABLE: &str = "503 Service Unavailable";
 
 /// What the service has been asked so far.
 #[derive(Default)]
@@ -77,15 +81,15 @@ impl Service {
         counted.iter().flat_map(|(id, endpoints)| longest(endpoints).iter().map(|_| *id))
     }
 
-    /// Answers the whole requests in the session's input.
-    pub fn answer(&mut self, session: &mut Session) -> Vec<u8> {
+    /// Answers the whole requests in the session's input. `fault` is asked what happens to each of them.
+    pub fn answer(&mut self, session: &mut Session, fault: &mut dyn FnMut() -> Option<OutsideError>) -> Vec<u8> {
         let mut output = String::new();
         while !session.is_over && !session.input.is_empty() {
             match parse(&session.input) {
                 Parsed::Whole(request, len) => {
                     session.input.drain(..len);
                     (session.is_over, session.has_invited_body) = (request.closes, false);
-                    let (status, body) = self.serve(&request);
+                    let (status, body) = self.serve(&request, fault());
                     output += &reply(status, &body, request.method != "HEAD", request.closes);
                 }
                 Parsed::Partial { expects_invitation } => {
@@ -104,7 +108,7 @@ impl Service {
         output.into_bytes()
     }
 
-    fn serve(&mut self, request: &Request) -> (&'static str, String) {
+    fn serve(&mut self, request: &Request, fault: Option<OutsideError>) -> (&'static str, String) {
         self.requests += 1;
         let line = format!("{} {}", request.method, request.target);
         let texts = [request.target.as_bytes(), &request.body, request.key.as_deref().unwrap_or_default()];
@@ -114,14 +118,21 @@ impl Service {
         }
         let is_safe = matches!(&*request.method, "GET" | "HEAD" | "OPTIONS");
         let has_effect = self.named.as_ref().map_or(!is_safe, |named| named.iter().any(|it| line.starts_with(it)));
-        let (status, body, outcome) = match has_effect {
-            true => self.change(request, &line, &ids),
-            false if is_safe => self.look_up(request, &ids),
-            false => (OK, success(self.requests), "is not counted"),
+        let (status, body, outcome) = match fault {
+            Some(OutsideError::Unavailable) => (UNAVAILABLE, error("try again later"), "is refused with 503"),
+            Some(OutsideError::RateLimited) => (RATE_LIMITED, error("too many requests"), "is refused with 429"),
+            _ if has_effect => self.change(request, &line, &ids),
+            _ if is_safe => self.look_up(request, &ids),
+            _ => (OK, success(self.requests), "is not counted"),
+        };
+        let (status, body, sequel) = match fault {
+            Some(OutsideError::FailsAfterEffect) => (FAILED, error("something went wrong"), ", but gets 500"),
+            Some(OutsideError::HoldsReply) => (status, body, ", but its reply is held back"),
+            _ => (status, body, ""),
         };
         let ids = String::from_iter(ids.iter().map(|id| format!(" with {id}")));
         let line = self.mask.applied_to(line);
-        self.log += &format!("{line:.SHOWN_CHARS$}{ids:.SHOWN_CHARS$} {outcome}\n");
+        self.log += &format!("{line:.SHOWN_CHARS$}{ids:.SHOWN_CHARS$} {outcome}{sequel}\n");
         (status, body)
     }
 
@@ -255,7 +266,7 @@ pub(super) fn fuzz(bytes: &[u8]) {
         let (mut service, mut session) = (Service::default(), Session::default());
         for part in bytes.chunks(size) {
             session.input.extend(part);
-            service.answer(&mut session);
+            service.answer(&mut session, &mut || None);
         }
         Vec::from_iter(service.received())
     };

@@ -32,6 +32,8 @@ pub struct FaultEntry {
     pub limit: Option<u32>,
     /// Whether it is written with `at`. The swarm never leaves out such a fault.
     pub scripted: bool,
+    /// Whether the file leaves it out, and has it because of an outside service.
+    pub is_implied: bool,
     /// The key of its random draws, if that is not its slot.
     pub key: Option<u32>,
     /// If set, only these occurrences happen.
@@ -70,6 +72,7 @@ impl FaultEntry {
             amount: None,
             limit: None,
             scripted: false,
+            is_implied: false,
             key: None,
             occurrences: None,
             messages: None,
@@ -129,6 +132,7 @@ impl FaultEntry {
         if let EntryKind::Fault { after, .. } = &mut self.kind {
             *after = fact.map(str::to_owned);
             self.options.points.take_if(|_| fact.is_some());
+            self.options.long.take_if(|_| fact.is_some());
         }
     }
 
@@ -159,17 +163,44 @@ impl FaultEntry {
         self.is(|kind| kind == FaultKind::VersionSkew) && self.variant().is_none() && !self.scripted
     }
 
-    /// Whether it is a sudden crash of one node, whose time the file leaves open.
-    pub(crate) fn can_aim_at_points(&self) -> bool {
-        let is_crash = self.is(|kind| matches!(kind, FaultKind::ProcessCrash | FaultKind::PowerLoss));
+    /// Whether it is a crash for which a seed may choose the variant `child`.
+    pub(crate) fn may_kill_child(&self) -> bool {
+        let is_plain = self.variant().is_none() && self.scope == Scope::Node && self.options.before.is_none();
+        self.is(|kind| kind == FaultKind::ProcessCrash) && is_plain && !self.scripted && self.lasts.is_none()
+    }
+
+    /// Whether it hits one node, at times that the file leaves open.
+    fn is_untimed(&self) -> bool {
         let FaultOptions { operations, before, .. } = &self.options;
         let has_time = self.every.is_some() || self.awaited().is_some() || operations.is_some() || before.is_some();
-        is_crash && self.variant().is_none() && self.scope == Scope::Node && !has_time
+        self.scope == Scope::Node && !has_time
+    }
+
+    /// Whether it may have the key `points`.
+    pub(crate) fn can_aim_at_points(&self) -> bool {
+        let is_sudden = self.is(|kind| kind.is_crash() || kind.is_partition() || kind == FaultKind::Pause);
+        is_sudden && matches!(self.variant(), None | Some(FaultVariant::Child)) && self.is_untimed()
+    }
+
+    /// Whether it may have the key `long`.
+    pub(crate) fn can_be_long(&self) -> bool {
+        let is_outage = self.is(|kind| kind.is_outage() && kind != FaultKind::Zombie);
+        is_outage
+            && self.variant() != Some(FaultVariant::Child)
+            && self.is_untimed()
+            && self.options.points != Some(true)
+    }
+
+    /// Whether the driver or the points decide when it comes, in every seed.
+    pub fn has_no_schedule(&self) -> bool {
+        self.options.points == Some(true) || self.options.long == Some(true)
     }
 
     /// Whether a seed can give it this variant.
     pub fn allows_variant(&self, variant: Option<FaultVariant>) -> bool {
-        variant == self.variant() || (variant == Some(FaultVariant::Stays) && self.may_stay())
+        variant == self.variant()
+            || (variant == Some(FaultVariant::Stays) && self.may_stay())
+            || (variant == Some(FaultVariant::Child) && self.may_kill_child())
     }
 
     /// Whether `limit = 0` switches it off.
@@ -181,7 +212,7 @@ impl FaultEntry {
     pub fn disabled(&self) -> FaultEntry {
         let mut bare = FaultEntry::of(self.kind.clone(), self.targets.clone());
         bare.set_awaited(None);
-        bare.options = FaultOptions { points: None, ..self.options.clone() };
+        bare.options = FaultOptions { points: None, long: None, ..self.options.clone() };
         FaultEntry { limit: Some(0), scope: self.scope, ..bare }
     }
 
@@ -206,8 +237,9 @@ impl FaultEntry {
     pub fn drawn(&self, slot: &FaultSpec) -> FaultEntry {
         let mut scheduled = FaultEntry {
             targets: slot.targets.clone(),
-            every: (!slot.aims_at_points()).then_some(slot.every),
-            lasts: Some(slot.lasts),
+            every: (!slot.aims_at_points() && !slot.is_long()).then_some(slot.every),
+            // A run may end a long fault early, unless its length is stated.
+            lasts: if slot.is_long() { self.lasts } else { Some(slot.lasts) },
             limit: (slot.limit < u32::MAX).then_some(slot.limit),
             occurrences: slot.occurrences.as_deref().cloned(),
             ..self.clone()
@@ -216,6 +248,7 @@ impl FaultEntry {
         scheduled.options.operations =
             fault.operations.as_ref().map(|range| Count(Bounds { least: *range.start(), most: *range.end() }));
         scheduled.options.points = fault.at_points.then_some(true);
+        scheduled.options.long = fault.is_long.then_some(true);
         let takes = strengths(fault.kind);
         let after = fault.after.as_deref().map(str::to_owned);
         FaultEntry {

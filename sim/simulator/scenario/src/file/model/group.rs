@@ -29,6 +29,8 @@ pub struct NodeGroup {
     pub(crate) program: Option<Program>,
     /// Whether no fault or action may hit its nodes.
     pub(crate) is_spared: bool,
+    /// Whether it is an outside service.
+    pub(crate) is_outside: bool,
 }
 
 /// A table `[program.ROLE]`. Copies of a scenario share its contents.
@@ -53,6 +55,7 @@ impl NodeGroup {
             options: WorkloadOptions::default(),
             program: None,
             is_spared: false,
+            is_outside: false,
         }
     }
 
@@ -91,7 +94,8 @@ impl NodeGroup {
         let commands = self.executable().into_iter().flat_map(|it| it.application.commands());
         let arguments = self.program.iter().flat_map(|it| &it.spec.args).map(String::as_str);
         let health = self.executable().and_then(|it| it.start.health.as_deref());
-        commands.chain(self.setup()).chain(health).chain(arguments).collect()
+        let other = self.executable().and_then(|it| it.other_command.as_deref());
+        commands.chain(other).chain(self.setup()).chain(health).chain(arguments).collect()
     }
 
     /// Whether the simulator takes steps on its nodes.

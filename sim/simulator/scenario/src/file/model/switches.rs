@@ -1,7 +1,8 @@
 //! The values of the switches whose defaults depend on other keys.
 
-use crate::file::Scenario;
 use crate::file::value::Preemptions;
+use crate::file::{NodeGroup, Scenario};
+use contract::NodeId;
 use contract::machine::Conditions;
 
 impl Scenario {
@@ -51,6 +52,18 @@ impl Scenario {
     /// `swarm.steps`. It follows `swarm.faults` by default, for the same reason.
     pub fn reseeds_steps(&self) -> bool {
         self.options.swarm.steps.unwrap_or(self.swarm.faults)
+    }
+
+    /// `swarm.children`. It follows `swarm.faults` by default, for the same reason.
+    pub(crate) fn kills_children(&self) -> bool {
+        self.options.swarm.children.unwrap_or(self.swarm.faults) && self.kind.has_steps()
+    }
+
+    /// The nodes that take the extra steps: the first one of each role with a `step`.
+    pub(crate) fn extra_step_takers(&self) -> Vec<NodeId> {
+        let has_step = |group: &NodeGroup| group.executable().is_some_and(|it| it.application.step.is_some());
+        let is_on = self.options.limits.extra_steps != Some(false);
+        self.nodes_where(|group, index| is_on && index == 0 && has_step(group) && !group.is_command())
     }
 
     /// The defaults of the conditions, which are all off in a shrunk file of any release.

@@ -14,7 +14,7 @@ pub(crate) mod unread;
 pub(crate) use exposure::Exposure;
 pub(crate) use goals::Goals;
 pub(crate) use other_builds::OtherBuilds;
-pub(crate) use risk::{Risk, Usage, WATCHING_SEEDS, Watched};
+pub(crate) use risk::{Risk, Usage, Watched};
 pub(crate) use sameness::Sameness;
 
 use super::choice::{Asked, CONVERGENCE};

@@ -9,8 +9,6 @@ use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 use std::collections::BTreeMap;
 
-/// Every run whose seed is a multiple of this watches to the end, whatever that costs.
-pub(crate) const WATCHING_SEEDS: u64 = 4;
 /// A finding names this many nodes.
 const NAMED_MAX: usize = 5;
 
@@ -24,11 +22,16 @@ pub(crate) struct Risk {
     /// The acknowledged jobs of runs with faults, and those that took effect before the faults ended.
     #[serde(skip_serializing_if = "is_default")]
     pub jobs: Option<(usize, usize)>,
+    /// The acknowledged jobs of the other runs.
+    #[serde(skip_serializing_if = "is_default")]
+    pub other_jobs: usize,
+    #[serde(skip_serializing_if = "is_default")]
+    pub longest_outage: Duration,
     #[serde(skip_serializing_if = "is_default")]
     pub lateness: Lateness,
     #[serde(skip_serializing_if = "is_default")]
     pub watched: Watched,
-    /// The runs that left the hours out to save time.
+    /// The runs that left the hours out, in a sweep that 0.2.0 has stored.
     #[serde(skip_serializing_if = "is_default")]
     pub glanced: Watched,
     /// Why the watch could not decide a run.
@@ -52,19 +55,39 @@ pub(crate) enum Usage {
 
 /// Runs, and the shortest time for which one of them watched.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
 pub(crate) struct Watched {
     runs: u64,
     shortest: Duration,
+    /// The least time for which one of them really ran meanwhile; `None` if some stored run does not say.
+    #[serde(skip_serializing_if = "is_default")]
+    awake: Option<Duration>,
+    /// The steps of all watches.
+    #[serde(skip_serializing_if = "is_default")]
+    steps: u64,
 }
 
 impl Watched {
-    pub fn once(time: Duration) -> Watched {
-        Watched { runs: 1, shortest: time }
+    pub fn once(time: Duration, awake: Duration, steps: u64) -> Watched {
+        Watched { runs: 1, shortest: time, awake: Some(awake), steps }
     }
 
     fn add(&mut self, other: Watched) {
-        let shortest = [*self, other].into_iter().filter(|it| it.runs > 0).map(|it| it.shortest).min();
-        *self = Watched { runs: self.runs.saturating_add(other.runs), shortest: shortest.unwrap_or_default() };
+        let both = [*self, other].into_iter().filter(|it| it.runs > 0);
+        *self = Watched {
+            runs: self.runs.saturating_add(other.runs),
+            shortest: both.clone().map(|it| it.shortest).min().unwrap_or_default(),
+            awake: both.map(|it| it.awake).min().flatten(),
+            steps: self.steps.saturating_add(other.steps),
+        };
+    }
+
+    /// What follows the time in a report.
+    fn details(self) -> String {
+        let at_least = if self.runs > 1 { "at least " } else { "" };
+        self.awake.map_or_default(|awake| {
+            format!(", awake for {at_least}{}, with {}", show_roughly(awake), counted(self.steps, "more step"))
+        })
     }
 }
 
@@ -73,6 +96,8 @@ impl Risk {
         self.expects_crashes |= run.expects_crashes;
         let sum = |(a, b): (usize, usize), (c, d): (usize, usize)| (a.saturating_add(c), b.saturating_add(d));
         self.jobs = self.jobs.into_iter().chain(run.jobs).reduce(sum);
+        self.other_jobs = self.other_jobs.saturating_add(run.other_jobs);
+        self.longest_outage = self.longest_outage.max(run.longest_outage);
         self.lateness.add(run.lateness);
         self.watched.add(run.watched);
         self.glanced.add(run.glanced);
@@ -87,23 +112,28 @@ impl Risk {
 
     /// A line on what was at risk, and one on the watch.
     pub fn lines(&self, restarts: Option<u64>) -> Vec<String> {
-        let jobs = self.jobs.map(|(all, early)| format!("{early} of {} took effect under faults", counted(all, "job")));
+        let jobs =
+            self.all_jobs().map(|(all, early)| format!("{early} of {} took effect under faults", counted(all, "job")));
         let restarts = restarts.filter(|_| self.expects_crashes);
         let restarts = restarts.map(|count| format!("{} came between a write and its read", counted(count, "restart")));
-        let at_risk = Vec::from_iter(jobs.into_iter().chain(restarts));
+        let met = Vec::from_iter(jobs.into_iter().chain(restarts)).join(", and ");
+        let outage = Some(self.longest_outage).filter(|it| !it.is_zero());
+        let outage = outage.map(|it| format!("the longest outage was {}", show_briefly(it)));
+        let at_risk = Vec::from_iter(Some(met).filter(|it| !it.is_empty()).into_iter().chain(outage));
         let times = Vec::from_iter([self.watched, self.glanced].into_iter().filter(|it| it.runs > 0).map(|it| {
             let runs = if it.runs == self.runs() { String::new() } else { format!(" in {}", counted(it.runs, "run")) };
-            show_roughly(it.shortest) + &runs
+            show_roughly(it.shortest) + &runs + &it.details()
         }));
         let watched = (!times.is_empty()).then(|| {
             let late = self.lateness.text().map_or_default(|late| format!("; {late}"));
             format!("watched after the faults: {}{late}", times.join(", "))
         });
-        (!at_risk.is_empty())
-            .then(|| format!("at risk: {}", at_risk.join(", and ")))
-            .into_iter()
-            .chain(watched)
-            .collect()
+        (!at_risk.is_empty()).then(|| format!("at risk: {}", at_risk.join("; "))).into_iter().chain(watched).collect()
+    }
+
+    /// Like [`Risk::jobs`], with those of all runs.
+    fn all_jobs(&self) -> Option<(usize, usize)> {
+        self.jobs.map(|(all, early)| (all.saturating_add(self.other_jobs), early))
     }
 
     fn runs(&self) -> u64 {
@@ -113,9 +143,11 @@ impl Risk {
     /// The stable numbers, for the key `at_risk`.
     pub fn to_json(&self) -> Value {
         json!({
-            "jobs": self.jobs.map(|(all, _)| all), "jobs_under_faults": self.jobs.map(|(_, early)| early),
+            "jobs": self.all_jobs().map(|(all, _)| all), "jobs_under_faults": self.jobs.map(|(_, early)| early),
             "late_jobs": self.lateness.jobs, "watched_runs": self.watched.runs,
             "watched_time": self.watched.shortest.as_secs_f64(),
+            "awake_time": self.watched.awake.map(|it| it.as_secs_f64()), "steps_after_faults": self.watched.steps,
+            "longest_outage": self.longest_outage.as_secs_f64(),
         })
     }
 
@@ -136,9 +168,7 @@ impl Risk {
             );
         }
         if self.watched.runs == 0 && self.glanced.runs > 0 {
-            gaps.push(format!(
-                "no run watched for late effects: include a seed that is a multiple of {WATCHING_SEEDS}"
-            ));
+            gaps.push("no run watched for late effects: sweep again".to_owned());
         }
         gaps.into_iter().map(Caveat::Gap).collect()
     }
@@ -156,4 +186,9 @@ impl Risk {
             format!("{} never got work from another node: {remedy}", names.join(", "))
         })
     }
+}
+
+/// An outage may also be a few milliseconds.
+fn show_briefly(time: Duration) -> String {
+    if time.as_secs() == 0 { format!("{}ms", time.as_millis()) } else { show_roughly(time) }
 }

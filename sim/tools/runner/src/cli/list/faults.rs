@@ -26,7 +26,10 @@ pub fn details(kind: FaultKind) -> Option<&'static str> {
         F::NodeJoin => "All targets start absent. One joins at each occurrence, and the rest at healing.",
         F::OtherUsers => "The process table shows only that the other user's process is running.",
         F::SlowMachine => "It combines `slow_receiver`, `slow_disk` and `delay_tail`.",
-        F::VersionSkew => "It needs a role with an `other_build`, or an executable with an `other_path`.",
+        F::VersionSkew => {
+            "It needs a role with an `other_build`, or an executable with an `other_path`, `other_command` or `other_image`."
+        }
+        F::OutsideError => "It begins with the service's next request. A scenario with other faults has it by default.",
         F::DiskFull => "Writes are short before they fail. Deleting files does not help.",
         F::ReadOnly => "Changes fail with EROFS.",
         F::FsyncLie => "Reads return the data until the power fails. Under `posix-min`, it affects directories too.",
@@ -59,6 +62,7 @@ pub fn expected(kind: FaultKind) -> &'static str {
         F::OtherUsers => "treats a process that it may not inspect as alive",
         F::SlowMachine => "does not wait for its slowest node",
         F::VersionSkew => "reads the other build's data, and rejects what it does not know",
+        F::OutsideError => "checks each status, and retries with an idempotency key",
         F::DiskFull | F::InodeExhaustion | F::ReadOnly => {
             "keeps its data, acknowledges nothing that it cannot store, and resumes later"
         }

@@ -10,6 +10,7 @@ const FAULTS: &str = r#"fault   = [
     { kind = "power_loss" },
     { kind = "partition" },
     { kind = "disk_full" },
+    { kind = "pause" },
 ]
 "#;
 const EXAMPLE_CHECK: &str = "sqlite3 shop.db 'SELECT id FROM orders'";
@@ -84,6 +85,12 @@ impl Role {
 
     pub fn is_server(&self) -> bool {
         (self.has("command") || self.has("image")) && !self.has("once")
+    }
+
+    /// Whether its name suggests a worker. That decides no more than a comment.
+    fn may_scale(&self) -> bool {
+        let is_worker = ["worker", "consumer"].iter().any(|word| self.name.to_ascii_lowercase().contains(word));
+        is_worker && self.is_server() && self.count == 1
     }
 
     fn text(&self) -> String {
@@ -173,6 +180,12 @@ impl Draft {
         text += FAULTS;
         for role in self.roles.iter().filter(|role| role.count > 1) {
             text += &format!("nodes.{} = {}\n", role.name, role.count);
+        }
+        for role in self.roles.iter().filter(|role| role.may_scale()) {
+            text += &format!(
+                "# If several may run at once, let each seed draw their number:\n# nodes.{} = \"1..2\"\n",
+                role.name
+            );
         }
         for (name, value) in &self.env {
             text += &format!("env.{name} = {}\n", Value::from(&**value));

@@ -213,7 +213,8 @@ impl Tally {
     fn new(recipe: &Recipe<'_>, learned: reach::Reach, options: &Options) -> Tally {
         let scenario = &recipe.scenario;
         let enabled = || scenario.faults.iter().filter(|fault| !fault.is_disabled());
-        let requested_faults: BTreeSet<FaultKind> = enabled().filter_map(|fault| fault.fault_kind()).collect();
+        let requested_faults: BTreeSet<FaultKind> =
+            enabled().filter(|fault| !fault.is_implied).filter_map(|fault| fault.fault_kind()).collect();
         let caught_by = scenario.expect.caught_by;
         let negative = |defect| Negative { defect, caught_by, found: None, goes_on: options.all };
         let explored = |(strategy, lessons): &(Strategy, Lessons)| Exploration {

@@ -96,7 +96,7 @@ impl Tally {
             if self.counts.faults.get(kind).is_none_or(|count| count.fired == 0) {
                 let remedy = match kind {
                     kernel::FaultKind::VersionSkew => {
-                        "give its targets an `other_path` or `other_build`, or run more seeds"
+                        "give its targets an `other_path`, `other_command`, `other_image` or `other_build`, or run more seeds"
                     }
                     _ => "ask for it more often, or run more seeds",
                 };

@@ -12,7 +12,23 @@ fn stream(requests: &str) -> String {
 }
 
 fn answer(service: &mut Service, input: &str) -> String {
-    String::from_utf8(service.answer(&mut Session { input: input.into(), ..Session::default() })).unwrap()
+    answer_under(service, input, None)
+}
+
+fn answer_under(service: &mut Service, input: &str, fault: Option<OutsideError>) -> String {
+    let mut session = Session { input: input.into(), ..Session::default() };
+    String::from_utf8(service.answer(&mut session, &mut || fault)).unwrap()
+}
+
+#[test]
+fn a_refusal_has_no_effect_and_a_late_failure_keeps_its_key() {
+    for (fault, (status, effects)) in OutsideError::ALL.into_iter().zip([(503, 0), (429, 0), (500, 1), (200, 1)]) {
+        let (mut service, request) = (Service::default(), stream("POST /a|k|@"));
+        assert!(answer_under(&mut service, &request, Some(fault)).starts_with(&format!("HTTP/1.1 {status}")));
+        assert_eq!(service.received().count(), effects, "{fault:?}");
+        assert!(answer(&mut service, &request).starts_with("HTTP/1.1 200"));
+        assert_eq!(service.received().count(), 1, "{fault:?}");
+    }
 }
 
 #[test]
@@ -47,7 +63,7 @@ fn a_request_takes_effect_only_once_it_is_whole() {
         [(head, "HTTP/1.1 100", 0), ("3\r\n700\r\n4\r\n1003\r\n", "", 0), ("0\r\n\r\n", "HTTP/1.1 200", 1)]
     {
         session.input.extend(part.bytes());
-        let answer = service.answer(&mut session);
+        let answer = service.answer(&mut session, &mut || None);
         assert_eq!((&answer[..answer.len().min(12)], service.received().count()), (reply.as_bytes(), effects));
     }
 }
