@@ -45,7 +45,7 @@ def own_scenario(library: truth_table.Library, name: str, mistake: str = "none")
 
 
 def cases() -> list[Case]:
-    found = [Case(row.name, row.scenario, row.signature) for row in truth_table.rows()]
+    found = [Case(row.name, row.scenario, row.signature) for row in truth_table.rows() if not row.library.pins]
     for mistake in [*HARMS, "none"]:
         name = f"shop4-{mistake}"
         found.append(Case(name, partial(own_scenario, SHOP4, name, mistake), HARMS.get(mistake)))

@@ -5,7 +5,7 @@ import re
 import shutil
 import subprocess
 import tomllib
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from hashlib import sha256
 from pathlib import Path
 from typing import NoReturn
@@ -24,12 +24,12 @@ INSTALLERS = {
 }
 
 
-def kills_worker(scenario: Path, seed: int) -> bool:
+def kills(role: str, scenario: Path, seed: int) -> bool:
     programs = tomllib.loads(scenario.read_text())["program"]
     # A history numbers the servers in the order of their names.
-    worker = sorted(name for name, program in programs.items() if "command" in program).index("worker")
+    victim = sorted(name for name, program in programs.items() if "command" in program).index(role)
     history = map(json.loads, stormproof("history", scenario, "--seed", seed).stdout.splitlines())
-    exits = [fact["mark"] for fact in history if fact["process"] == worker and fact["mark"]["kind"] == "system.exit"]
+    exits = [fact["mark"] for fact in history if fact["process"] == victim and fact["mark"]["kind"] == "system.exit"]
     return any(dict(mark["facts"])["reason"] in ("crash", "power") for mark in exits)
 
 
@@ -40,6 +40,12 @@ class Library:
     received: str
     needs: dict[str, str]
     home: Path = QUEUES
+    # A folder of `versions` whose pins replace those of the application.
+    pins: str | None = None
+
+    @property
+    def pinned(self) -> Path:
+        return self.home / "versions" / self.pins if self.pins else self.home / self.name
 
     def install(self, project: Path) -> None:
         """Makes a fresh copy of the application, with its dependencies."""
@@ -47,17 +53,18 @@ class Library:
         demand(not missing, f"{self.name} needs programs: apt-get install {' '.join(missing)}")
         shutil.rmtree(project, ignore_errors=True)
         for pins in INSTALLERS:
-            if (self.home / self.name / pins).exists():
+            if (self.pinned / pins).exists():
                 shutil.copytree(self.dependencies(pins), project, symlinks=True)
-        shutil.copytree(self.home / self.name, project, dirs_exist_ok=True)
+        for folder in (self.home / self.name, self.pinned):
+            shutil.copytree(folder, project, dirs_exist_ok=True)
 
     def dependencies(self, pins: str) -> Path:
-        folder = Path("target/programs") / f"{self.name}-{self.version}"
-        stamp, digest = folder / "installed", sha256((self.home / self.name / pins).read_bytes()).hexdigest()
+        folder = Path("target/programs") / "-".join([self.name, self.pins or self.version])
+        stamp, digest = folder / "installed", sha256((self.pinned / pins).read_bytes()).hexdigest()
         if not stamp.exists() or stamp.read_text() != digest:
             shutil.rmtree(folder, ignore_errors=True)
             folder.mkdir(parents=True)
-            for manifest in [self.home / self.name / pins, *(self.home / self.name).glob("package.json")]:
+            for manifest in [self.pinned / pins, *self.pinned.glob("package.json")]:
                 shutil.copy(manifest, folder)
             for command in INSTALLERS[pins]:
                 subprocess.run(command.split(), cwd=folder, check=True)
@@ -73,6 +80,8 @@ class Row:
     addresses: list[str]
     seeds: int
     signature: str | None = None
+    # The role that must have been killed in the failing run.
+    victim: str = "worker"
 
     @property
     def name(self) -> str:
@@ -87,7 +96,8 @@ class Row:
     def scenario(self) -> Path:
         project = OUT / self.name
         self.library.install(project)
-        flags = ["--env", f"VARIANT={self.variant}", "--step", STEP, "--received", self.library.received]
+        variant = "unsafe" if self.variant == "unsafe" else "safe"
+        flags = ["--env", f"VARIANT={variant}", "--step", STEP, "--received", self.library.received]
         made = stormproof("new", project, *flags)
         demand(made.returncode == 0, made.stderr)
         scenario = project / "stormproof.toml"
@@ -105,10 +115,10 @@ class Row:
         """A lost acknowledgement can do what a killed worker does. That is no false alarm, but it does not count."""
         start = 0
         while start < self.seeds and (seed := self.first_failure(scenario, start)) is not None:
-            if kills_worker(scenario, seed):
+            if kills(self.victim, scenario, seed):
                 return f"{self.signature}, after {seed + 1} of {self.seeds} seeds"
             start = seed + 1
-        self.refute(f"does not fail after a crash of its worker in {self.seeds} seeds of {scenario}")
+        self.refute(f"does not fail after a crash of its {self.victim} in {self.seeds} seeds of {scenario}")
 
     def first_failure(self, scenario: Path, start: int) -> int | None:
         flags = ["--seeds", f"{start}..{self.seeds}", "--stop-after-failures", 1, "--jobs", 1, "--recheck", 0]
@@ -130,6 +140,7 @@ class Row:
 def rows() -> list[Row]:
     found = []
     for name, table in tomllib.loads((QUEUES / "table.toml").read_text()).items():
-        variants = {variant: table.pop(variant) for variant in ("unsafe", "safe")}
-        found += [Row(Library(name, **table), variant, **row) for variant, row in variants.items()]
+        variants = {key: table.pop(key) for key in list(table) if key != "needs" and isinstance(table[key], dict)}
+        for variant, row in variants.items():
+            found.append(Row(replace(Library(name, **table), pins=row.pop("pins", None)), variant, **row))
     return found

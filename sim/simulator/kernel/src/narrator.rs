@@ -9,7 +9,7 @@ use crate::world::World;
 use contract::disk::{Space, Stat, Storage};
 use contract::host::{Identity, Liveness};
 use contract::machine::{
-    Attributes, Claim, Conditions, DiskTiming, FaultId, InodeId, InodeMetadata, Machine, Symptom, Update,
+    Attributes, Claim, Conditions, DiskTiming, FaultId, InodeId, InodeMetadata, Machine, OutsideError, Symptom, Update,
 };
 use contract::report::ProcessEvent;
 use contract::step::Steps;
@@ -221,6 +221,7 @@ impl Host for Narrator<'_, '_> {
     }
 }
 
+#[deny(clippy::missing_trait_methods, reason = "a default would make a narrated run differ")]
 impl Machine for Narrator<'_, '_> {
     fn conditions(&self) -> Conditions {
         self.host.conditions()
@@ -267,6 +268,18 @@ impl Machine for Narrator<'_, '_> {
     }
     fn is_healed(&self) -> bool {
         self.host.is_healed()
+    }
+    fn spend(&mut self, time: Duration) {
+        self.host.spend(time);
+    }
+    fn extra_steps(&self) -> u64 {
+        self.host.extra_steps()
+    }
+    fn outage_left(&self) -> Duration {
+        self.host.outage_left()
+    }
+    fn outside_error(&mut self) -> Option<(OutsideError, Duration)> {
+        self.host.outside_error()
     }
     fn set_bookmark(&mut self, numbers: &[u64]) {
         self.host.set_bookmark(numbers);

@@ -312,7 +312,8 @@ impl Os {
                 if !call.has_waited {
                     self.pace.note_wait();
                 }
-                self.threads.running_mut().misses = 0;
+                let thread = self.threads.running_mut();
+                (thread.misses, thread.hits) = (0, 0);
                 match self.wait_in(call, on, until) {
                     Some(Next::Return(result)) => result,
                     next => return next.unwrap_or(Next::Retry),
@@ -450,6 +451,11 @@ impl Os {
         } else if let Some(pause) = self.pace.back_off() {
             pause
         } else if is_miss && let Some(pause) = pace::count_miss(&mut self.threads.running_mut().misses) {
+            pause
+        } else if result > 0
+            && self.setup.capabilities.polling_calls.contains(&call.number)
+            && let Some(pause) = pace::count_hit(&mut self.threads.running_mut().hits)
+        {
             pause
         } else if took_time && self.threads.is_varied && self.threads.count() > 1 && self.outside.random.one_in(2) {
             // Lets the other threads see what has arrived during the disk call, before its result.

@@ -5,6 +5,8 @@ use contract::{Duration, Time};
 
 /// A thread must sleep after this many consecutive calls that only poll or yield.
 pub(super) const IDLE_CALLS: u32 = 256;
+/// And after this many polls that have all found something at once.
+const HITS: u32 = 32;
 const FIRST_BACKOFF: Duration = Duration::from_micros(10);
 pub(super) const LONGEST_BACKOFF: Duration = Duration::from_millis(10);
 /// A thread must sleep once a turn has had this many system calls.
@@ -140,6 +142,14 @@ impl Pace {
 pub(super) fn count_miss(misses: &mut u32) -> Option<Duration> {
     *misses = misses.wrapping_add(1);
     nth_pause(*misses)
+}
+
+/// Adds to the `hits` of a thread whose poll has found something. Returns a growing pause if it never blocks.
+///
+/// While it collects garbage, V8 wakes its own event loop again and again until some milliseconds have passed.
+pub(super) fn count_hit(hits: &mut u32) -> Option<Duration> {
+    *hits = hits.wrapping_add(1);
+    nth_pause(hits.wrapping_mul(IDLE_CALLS / HITS))
 }
 
 /// The growing pause that is due after this many fruitless calls, if any.

@@ -61,6 +61,8 @@ pub struct Thread {
     pub spins: u32,
     /// The calls that have found nothing to do since it last blocked.
     pub(super) misses: u32,
+    /// The polls that have found something since then.
+    pub(super) hits: u32,
     pub(crate) busy: BusyThread,
     /// The thread has reached this many atomic instructions in a burst. It repeats one at which it was preempted.
     pub atomics: u64,
@@ -119,6 +121,7 @@ impl Threads {
             was_stopped: false,
             spins: 0,
             misses: 0,
+            hits: 0,
             busy: BusyThread::default(),
             atomics: 0,
             repeats_atomic: false,

@@ -9,8 +9,9 @@ use rand_core::Rng;
 
 /// A long fault that waits for a point lets fewer than this many pass. Few jobs have more on one node.
 const POINTS_SKIPPED: u64 = 8;
-/// One long fault in this many comes while its victim is idle.
-const IDLE: u64 = 4;
+/// One long crash in this many comes while the system is idle, and one of the other long faults in this many. Short
+/// crashes meet all points anyway, but none outlasts a peer's idle wait.
+const IDLE: (u64, u64) = (2, 4);
 const SECOND: u64 = 1_000_000_000;
 
 impl World {
@@ -26,11 +27,12 @@ impl World {
     }
 
     /// Lets an occurrence begin at one of the next points at which its victim holds a step. Returns `false`, and does
-    /// nothing, if it is not meant for one. `may_be_idle` says whether the system has had time to come to rest.
-    pub fn aim_long(&mut self, slot: usize, number: u32, may_be_idle: bool) -> bool {
+    /// nothing, if it is not meant for one.
+    pub fn aim_long(&mut self, slot: usize, number: u32) -> bool {
         let Occurrence { target, mut rng, .. } = self.draw_occurrence(slot, number);
         let needs_time = [FaultKind::DiskFull, FaultKind::OutsideError].iter().any(|it| self.slots[slot].injects(*it));
-        let is_aimed = !needs_time && !(rng.next_u64().is_multiple_of(IDLE) && may_be_idle);
+        let is_crash = self.slots[slot].fault().is_some_and(|fault| fault.kind.is_crash());
+        let is_aimed = !needs_time && !rng.next_u64().is_multiple_of(if is_crash { IDLE.0 } else { IDLE.1 });
         let awaited = AwaitedPoint { slot, number, node: target, skipped: rng.next_u64() % POINTS_SKIPPED };
         self.work.points.as_mut().expect("the targets are watched").awaited = is_aimed.then_some(awaited);
         is_aimed

@@ -75,26 +75,36 @@ impl Windows {
     /// Ends a slice. `safety` is the time in which faults may begin, apart from the outages.
     pub fn go_on(&mut self, run: &mut Engine, rounds: &mut Rounds, steps: &mut ExtraSteps, safety: Duration) {
         let (now, listed) = (run.world.now(), rounds.finish(run));
+        let first_success = run.judge.activity.first_success;
         self.state = match self.state {
-            State::Starting if run.judge.activity.first_success.is_some() => self.open(run, false),
+            State::Starting if first_success.is_some() => self.open_first(run),
             State::Starting if now >= deadline::to_start(run, Time::ZERO) || run.world.is_idle() => State::Over,
             State::Aiming { .. } => self.aim(run, steps),
             State::Outage { .. } => self.endure(run, steps),
             State::Recovery { .. } if listed == Some(Standing::Wrong) => State::Over,
             State::Recovery { .. } => match self.recover(run, rounds, steps) {
                 Some(state) => state,
-                None if now > run.judge.activity.first_success.unwrap_or(now) + safety + self.spent.0 => State::Over,
-                None => self.open(run, true),
+                None if !self.spent.0.is_zero() && now > first_success.unwrap_or(now) + safety + self.spent.0 => State::Over,
+                None => self.open(run),
             },
             state => state,
         };
     }
 
-    fn open(&mut self, run: &mut Engine, may_be_idle: bool) -> State {
+    /// A fault that is not aimed waits for the system to come to rest, as the later ones do.
+    fn open_first(&mut self, run: &mut Engine) -> State {
+        let (slot, number) = self.coming[0];
+        if run.world.aim_long(slot, number) {
+            return self.open(run);
+        }
+        State::Recovery { since: Time::ZERO, has_stepped: true, next_list: None }
+    }
+
+    fn open(&mut self, run: &mut Engine) -> State {
         let next = self.coming.pop_front().filter(|_| self.spent.1 < OVERDRAFT * OUTAGE_CALLS);
         let Some((slot, number)) = next else { return State::Over };
         run.alarm = run.later_alarm();
-        let is_begun = !run.world.aim_long(slot, number, may_be_idle);
+        let is_begun = !run.world.aim_long(slot, number);
         if is_begun {
             run.act_on_world(|world| world.begin_long(slot, number));
         }
@@ -118,7 +128,7 @@ impl Windows {
         } else if is_begun {
             // Nothing has met it, and it must not overlap with the next one.
             run.act_on_world(kernel::World::relieve_all);
-            self.open(run, true)
+            self.open(run)
         } else {
             run.act_on_world(|world| world.begin_long(slot, number));
             State::Aiming { slot, number, since: now, is_begun: true, steps }
@@ -155,7 +165,8 @@ impl Windows {
         let (now, checks, activity) = (run.world.now(), &run.judge.final_checks, &run.judge.activity);
         let latest = since.max(activity.latest).max(checks.news_at);
         if now >= latest + run.scenario.limits.liveness.saturating_mul(RECOVERY) {
-            return Some(State::Over);
+            // A system that is that slow by itself still gets its first fault.
+            return (since > Time::ZERO).then_some(State::Over);
         } else if !run.judge.are_clients_done() || rounds.began().is_some() {
             return Some(self.state);
         } else if !has_stepped {
@@ -171,7 +182,7 @@ impl Windows {
             None
         } else {
             rounds.begin(run);
-            Some(State::Recovery { since, has_stepped, next_list: Some(now + LIST_GAP.max(now.since(since) / 2)) })
+            Some(State::Recovery { since, has_stepped, next_list: Some(now + LIST_GAP.max(now.since(latest) / 2)) })
         }
     }
 }

@@ -92,6 +92,13 @@ pub const STEPS: Dimension = list(
     },
 );
 
+/// All steps that a run takes beyond those.
+pub(super) const EXTRA_STEPS: Dimension = list(
+    "extra steps",
+    |scenario| scenario.extra_step_takers().len().min(1),
+    |scenario, _| scenario.options.limits.extra_steps = Some(false),
+);
+
 /// The keys of `[swarm]` for programs that are on.
 pub(super) const CONDITIONS: Dimension = list(
     "conditions",

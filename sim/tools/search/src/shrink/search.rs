@@ -220,6 +220,7 @@ impl<'a> Search<'a> {
             self.reduce(&dimension::OCCURRENCES);
         }
         self.reported_step("script", unscripted, script::script);
+        self.reduce(&dimension::EXTRA_STEPS);
         self.reported_step("steps", |search| search.failing.steps.len(), Search::keep_culprit);
         while self.reduce_in_chunks(&dimension::STEPS, (dimension::STEPS.count)(&self.current) / COARSE_PARTS) {}
         // Single steps take many runs, and a story shows the preemptions only once few are left.
@@ -341,7 +342,7 @@ impl<'a> Search<'a> {
         let mut progressed = true;
         while progressed && !self.trials.is_stopped {
             progressed = false;
-            for dimension in [&dimension::STEPS].into_iter().chain(&DIMENSIONS).chain(last) {
+            for dimension in [&dimension::EXTRA_STEPS, &dimension::STEPS].into_iter().chain(&DIMENSIONS).chain(last) {
                 progressed |= self.reduce(dimension);
             }
         }

@@ -60,7 +60,7 @@ impl Scenario {
     }
 
     /// The nodes that take the extra steps: the first one of each role with a `step`.
-    pub(crate) fn extra_step_takers(&self) -> Vec<NodeId> {
+    pub fn extra_step_takers(&self) -> Vec<NodeId> {
         let has_step = |group: &NodeGroup| group.executable().is_some_and(|it| it.application.step.is_some());
         let is_on = self.options.limits.extra_steps != Some(false);
         self.nodes_where(|group, index| is_on && index == 0 && has_step(group) && !group.is_command())
