@@ -95,7 +95,9 @@ const AMONG_NEIGHBOURS: [FaultKind; 2] = [FaultKind::ProcessLoss, FaultKind::Oth
 #[test]
 fn the_kernel_alone_has_the_pinned_fingerprints_under_every_fault() {
     let mut lines = String::new();
-    let mut unmet: BTreeSet<FaultKind> = FaultKind::ALL.into();
+    // The kernel only tells an outside service what to do, and there is none without hosted programs.
+    let kinds = FaultKind::ALL.into_iter().filter(|kind| *kind != FaultKind::OutsideError);
+    let mut unmet = BTreeSet::from_iter(kinds.clone());
     let mut pin = |name: &str, seed: u64, world: &World| {
         lines.push_str(&format!("{name} {seed} {:016x}\n", world.fingerprint()));
         let fired = world.fault_counts().into_iter().filter(|(_, count)| count.fired > 0);
@@ -103,7 +105,7 @@ fn the_kernel_alone_has_the_pinned_fingerprints_under_every_fault() {
             unmet.remove(&kind);
         }
     };
-    let every = FaultKind::ALL.into_iter().map(|kind| (kind.name(), vec![kind]));
+    let every = kinds.map(|kind| (kind.name(), vec![kind]));
     for (name, kinds) in every.chain([("quiet", vec![]), ("all", steady::kinds())]) {
         for seed in 1..=2 {
             pin(&format!("steady/{name}"), seed, &stormy_run(steady::plan(true), steady::faults(&kinds), seed));

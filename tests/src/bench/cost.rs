@@ -63,8 +63,8 @@ fn cases() -> Vec<Case> {
     };
     let mut cases: Vec<Case> = steady::kinds().into_iter().map(alone).collect();
     for &variant in FaultVariant::ALL.iter().filter(|variant| steady::kinds().contains(&variant.kind())) {
-        if variant == FaultVariant::DnsFailure {
-            continue; // Actors look no names up.
+        if matches!(variant, FaultVariant::DnsFailure | FaultVariant::Child) {
+            continue; // Actors look no names up, and start no processes.
         }
         let mut case = Case { name: variant.name(), ..alone(variant.kind()) };
         case.faults[0].fault_mut().expect("it is no action").variant = Some(variant);

@@ -3,23 +3,31 @@
 use super::run::injected;
 use super::scripted::{Input, Scripted, set_timer};
 use super::{Experiment, Run, Shown, probe};
-use contract::machine::Notice;
+use contract::machine::{Notice, OutsideError};
+use contract::plan::Plan;
 use contract::{Halt, ProcessId, mark};
 use kernel::{FaultKind, FaultVariant};
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
 pub const ALL: &[Experiment] = &[
     Experiment { kind: FaultKind::Partition, how: "dns_failure", show: dns_failure },
     Experiment { kind: FaultKind::ProcessCrash, how: "sigterm", show: sigterm },
     Experiment { kind: FaultKind::Partition, how: "unreachable", show: unreachable },
+    Experiment { kind: FaultKind::ProcessCrash, how: "child", show: child },
+    Experiment { kind: FaultKind::OutsideError, how: "", show: outside_error },
 ];
 
-fn run(variant: FaultVariant, script: Scripted) -> Run {
+fn plan(script: Scripted) -> Arc<Plan> {
     let mut plan = Arc::unwrap_or_clone(probe::plan(4));
     for process in &mut plan.processes {
         process.blueprint = Arc::new(script);
     }
-    Run::on(Arc::new(plan), variant.kind(), 1, |spec| injected(spec).variant = Some(variant), |_| {})
+    Arc::new(plan)
+}
+
+fn run(variant: FaultVariant, script: Scripted) -> Run {
+    Run::on(plan(script), variant.kind(), 1, |spec| injected(spec).variant = Some(variant), |_| {})
 }
 
 fn dns_failure() -> Shown {
@@ -51,6 +59,37 @@ fn sigterm() -> Shown {
     assert_eq!(drained as u64, run.count.fired);
     assert!(run.facts(0, "system.exit").all(|seen| seen.mark.text("reason") == Some("stop")));
     run.shown(format!("the program shut down in order {drained} times"))
+}
+
+fn child() -> Shown {
+    let script = Scripted(|input, host| {
+        if input == Input::Notice(Notice::KillChild) {
+            host.mark(mark!("child.killed"));
+        }
+        set_timer(host, 50);
+        Ok(())
+    });
+    let run = run(FaultVariant::Child, script);
+    let killed = run.facts(0, "child.killed").count();
+    assert_eq!(killed as u64, run.count.fired);
+    assert_eq!(run.facts(0, "system.exit").count(), 0, "the program goes on");
+    run.shown(format!("the program lost a child {killed} times"))
+}
+
+fn outside_error() -> Shown {
+    let script = Scripted(|_, host| {
+        let error = host.machine().and_then(|machine| machine.outside_error());
+        host.mark(error.map_or(mark!("request.served"), |(error, _)| mark!("request.failed", how = error as u64)));
+        set_timer(host, 50);
+        Ok(())
+    });
+    let run = Run::on(plan(script), FaultKind::OutsideError, 1, |_| {}, |_| {});
+    let ways = BTreeSet::from_iter(run.facts(0, "request.failed").map(|seen| seen.mark.number("how")));
+    let failed = run.facts(0, "request.failed").count();
+    assert_eq!((failed as u64, ways.len()), (run.count.fired, OutsideError::ALL.len()));
+    assert!(run.facts(0, "request.served").count() > failed, "the service works between the occurrences");
+    assert_eq!(run.facts(1, "request.failed").count(), 0, "other nodes are spared");
+    run.shown(format!("{failed} requests failed, in {} ways", ways.len()))
 }
 
 #[derive(Clone, Debug, serde::Serialize, serde::Deserialize)]

@@ -7,7 +7,7 @@ use runner::{Registry, Scenario};
 use scenario::run::Keep;
 use search::shrink;
 use search::shrink::Options;
-use std::io::Write;
+use std::io::{Read, Write};
 use std::os::unix::fs::FileExt;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
@@ -303,4 +303,51 @@ fn a_race_shrinks_to_few_preemptions_and_the_story_has_the_line() {
     // A thread that is stopped as it unlocks the first scope lets the other one in as well.
     let second = crate::races::SECOND_SCOPE;
     assert!(story.contains("preempted") && (has_line(second) || has_line(second - 1)), "{story}");
+}
+
+/// Charges each order, and says for every one whether it has.
+fn payments() -> hosted::Result {
+    let mut charged = std::collections::BTreeSet::new();
+    for peer in std::net::TcpListener::bind("0.0.0.0:7000")?.incoming() {
+        let (mut peer, mut request) = (peer?, [0; 2]);
+        peer.set_read_timeout(Some(Duration::from_millis(100)))?;
+        if peer.read_exact(&mut request).is_ok() {
+            charged.extend((request[0] == b'c').then_some(request[1]));
+            _ = peer.write_all(&[u8::from(charged.contains(&request[1]))]);
+        }
+    }
+    Ok(())
+}
+
+/// Takes a timeout for a refusal.
+async fn shop() {
+    use tokio::io::{AsyncReadExt, AsyncWriteExt};
+    let ask = |request: [u8; 2]| {
+        tokio::time::timeout(Duration::from_millis(300), async move {
+            let mut peer = tokio::net::TcpStream::connect("payments-0:7000").await?;
+            peer.write_all(&request).await?;
+            peer.read_u8().await
+        })
+    };
+    for order in 0..12 {
+        tokio::time::sleep(Duration::from_millis(500)).await;
+        if ask([b'c', order]).await.is_err() {
+            tokio::time::sleep(Duration::from_secs(20)).await;
+            assert!(!matches!(ask([b'?', order]).await, Ok(Ok(1))), "a refused order was charged");
+        }
+    }
+}
+
+#[test]
+fn some_seeds_aim_a_partition_at_a_reply_and_an_older_file_keeps_the_clock() {
+    let sim = Sim::new().servers("payments", 1, payments).client("shop", shop);
+    let failures = |head: &str| {
+        let (registry, mut scenario) = parse(&sim, head);
+        scenario.faults.retain(|fault| fault.name() == "partition");
+        let runs = (3..48).step_by(4).map(|seed| scenario.run(&registry, seed, Keep::LITTLE).unwrap());
+        let is_aimed = |world: &kernel::World| world.decisions().iter().any(|it| world.held_step(it).is_some());
+        runs.filter(|run| is_aimed(&run.world) && run.verdict.lines().concat().contains("was charged")).count()
+    };
+    assert!(failures("") >= 3);
+    assert_eq!(failures("behaviour = 12"), 0);
 }

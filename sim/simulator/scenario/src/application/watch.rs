@@ -190,7 +190,10 @@ impl Watch {
         let mut processes = (0..run.world.plan().processes.len() as u32).map(ProcessId);
         let node = node_of(run.world.plan(), processes.find(|process| run.world.started(*process) > overdue_at)?);
         let time = show_roughly(overdue_at.since(sent));
-        Some(format!("a step after the faults was not done after {time}, and only once {} had failed and restarted", node.role))
+        Some(format!(
+            "a step after the faults was not done after {time}, and only once {} had failed and restarted",
+            node.role
+        ))
     }
 
     fn follow_plan(&mut self, run: &mut Engine) {

@@ -84,7 +84,9 @@ impl Windows {
             State::Recovery { .. } if listed == Some(Standing::Wrong) => State::Over,
             State::Recovery { .. } => match self.recover(run, rounds, steps) {
                 Some(state) => state,
-                None if !self.spent.0.is_zero() && now > first_success.unwrap_or(now) + safety + self.spent.0 => State::Over,
+                None if !self.spent.0.is_zero() && now > first_success.unwrap_or(now) + safety + self.spent.0 => {
+                    State::Over
+                }
                 None => self.open(run),
             },
             state => state,

@@ -66,9 +66,10 @@ impl Verdict {
             verdict.extend(of_effect(|kind| kind == FindingKind::Warning));
             verdict.extend(Finding::each(FindingKind::Warning, judge.outstanding()));
         }
-        if !verdict.failed() {
-            verdict.extend(of_effect(|kind| kind.effect() == Effect::Doubts));
-        }
+        verdict.extend(match verdict.failed() {
+            true => of_effect(|kind| kind == FindingKind::Detail),
+            false => of_effect(|kind| kind.effect() == Effect::Doubts),
+        });
         Verdict { tested, ..verdict }
     }
 

@@ -36,7 +36,8 @@ fn limits_and_hardware() {
 
 #[test]
 fn every_fault_even_if_many_overlap() {
-    for kind in FaultKind::ALL {
+    // Actors have no outside service.
+    for kind in FaultKind::ALL.into_iter().filter(|kind| *kind != FaultKind::OutsideError) {
         let (name, usual) = (kind.name(), kind.usual_fault());
         let chance = if usual.chance_ppm > 0 { "chance = 1.0" } else { "" };
         for time in LONGEST {

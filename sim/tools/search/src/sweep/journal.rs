@@ -48,7 +48,7 @@ pub fn header(scenarios: &[Scenario], options: &Options) -> Value {
         .map(|it| json!({ "path": it.path, "hash": hex(it.sweep_hash()), "negative": it.is_negative() }))
         .collect();
     json!({
-        "format": 3,
+        "format": 4,
         "build": build(),
         "scenarios": named,
         "seeds": options.seeds.as_ref().map(|seeds| format!("{}..{}", seeds.start, seeds.end)),

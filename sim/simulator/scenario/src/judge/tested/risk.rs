@@ -31,9 +31,6 @@ pub(crate) struct Risk {
     pub lateness: Lateness,
     #[serde(skip_serializing_if = "is_default")]
     pub watched: Watched,
-    /// The runs that left the hours out, in a sweep that 0.2.0 has stored.
-    #[serde(skip_serializing_if = "is_default")]
-    pub glanced: Watched,
     /// Why the watch could not decide a run.
     #[serde(skip_serializing_if = "is_default")]
     pub doubt: Option<String>,
@@ -59,17 +56,15 @@ pub(crate) enum Usage {
 pub(crate) struct Watched {
     runs: u64,
     shortest: Duration,
-    /// The least time for which one of them really ran meanwhile; `None` if some stored run does not say.
-    #[serde(skip_serializing_if = "is_default")]
-    awake: Option<Duration>,
+    /// The least time for which one of them really ran meanwhile.
+    awake: Duration,
     /// The steps of all watches.
-    #[serde(skip_serializing_if = "is_default")]
     steps: u64,
 }
 
 impl Watched {
     pub fn once(time: Duration, awake: Duration, steps: u64) -> Watched {
-        Watched { runs: 1, shortest: time, awake: Some(awake), steps }
+        Watched { runs: 1, shortest: time, awake, steps }
     }
 
     fn add(&mut self, other: Watched) {
@@ -77,17 +72,15 @@ impl Watched {
         *self = Watched {
             runs: self.runs.saturating_add(other.runs),
             shortest: both.clone().map(|it| it.shortest).min().unwrap_or_default(),
-            awake: both.map(|it| it.awake).min().flatten(),
+            awake: both.map(|it| it.awake).min().unwrap_or_default(),
             steps: self.steps.saturating_add(other.steps),
         };
     }
 
-    /// What follows the time in a report.
-    fn details(self) -> String {
-        let at_least = if self.runs > 1 { "at least " } else { "" };
-        self.awake.map_or_default(|awake| {
-            format!(", awake for {at_least}{}, with {}", show_roughly(awake), counted(self.steps, "more step"))
-        })
+    fn text(self) -> String {
+        let (time, awake, steps) =
+            (show_roughly(self.shortest), show_roughly(self.awake), counted(self.steps, "more step"));
+        format!("{time}, awake for {}{awake}, with {steps}", if self.runs > 1 { "at least " } else { "" })
     }
 }
 
@@ -100,7 +93,6 @@ impl Risk {
         self.longest_outage = self.longest_outage.max(run.longest_outage);
         self.lateness.add(run.lateness);
         self.watched.add(run.watched);
-        self.glanced.add(run.glanced);
         self.doubt = self.doubt.take().or_else(|| run.doubt.clone());
         for (role, nodes) in &run.servers {
             for (node, &usage) in nodes {
@@ -120,14 +112,9 @@ impl Risk {
         let outage = Some(self.longest_outage).filter(|it| !it.is_zero());
         let outage = outage.map(|it| format!("the longest outage was {}", show_briefly(it)));
         let at_risk = Vec::from_iter(Some(met).filter(|it| !it.is_empty()).into_iter().chain(outage));
-        let times = Vec::from_iter([self.watched, self.glanced].into_iter().filter(|it| it.runs > 0).map(|it| {
-            let runs = if it.runs == self.runs() { String::new() } else { format!(" in {}", counted(it.runs, "run")) };
-            show_roughly(it.shortest) + &runs + &it.details()
-        }));
-        let watched = (!times.is_empty()).then(|| {
-            let late = self.lateness.text().map_or_default(|late| format!("; {late}"));
-            format!("watched after the faults: {}{late}", times.join(", "))
-        });
+        let late = self.lateness.text().map_or_default(|late| format!("; {late}"));
+        let watched =
+            (self.watched.runs > 0).then(|| format!("watched after the faults: {}{late}", self.watched.text()));
         (!at_risk.is_empty()).then(|| format!("at risk: {}", at_risk.join("; "))).into_iter().chain(watched).collect()
     }
 
@@ -136,17 +123,13 @@ impl Risk {
         self.jobs.map(|(all, early)| (all.saturating_add(self.other_jobs), early))
     }
 
-    fn runs(&self) -> u64 {
-        self.watched.runs.saturating_add(self.glanced.runs)
-    }
-
     /// The stable numbers, for the key `at_risk`.
     pub fn to_json(&self) -> Value {
         json!({
             "jobs": self.all_jobs().map(|(all, _)| all), "jobs_under_faults": self.jobs.map(|(_, early)| early),
             "late_jobs": self.lateness.jobs, "watched_runs": self.watched.runs,
             "watched_time": self.watched.shortest.as_secs_f64(),
-            "awake_time": self.watched.awake.map(|it| it.as_secs_f64()), "steps_after_faults": self.watched.steps,
+            "awake_time": self.watched.awake.as_secs_f64(), "steps_after_faults": self.watched.steps,
             "longest_outage": self.longest_outage.as_secs_f64(),
         })
     }
@@ -166,9 +149,6 @@ impl Risk {
                  or set `budget.after_first_success = true`"
                     .to_owned(),
             );
-        }
-        if self.watched.runs == 0 && self.glanced.runs > 0 {
-            gaps.push("no run watched for late effects: sweep again".to_owned());
         }
         gaps.into_iter().map(Caveat::Gap).collect()
     }
