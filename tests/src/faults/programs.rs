@@ -15,7 +15,7 @@ pub const ALL: &[Experiment] = &[
     Experiment { kind: FaultKind::ProcessCrash, how: "sigterm", show: sigterm },
     Experiment { kind: FaultKind::Partition, how: "unreachable", show: unreachable },
     Experiment { kind: FaultKind::ProcessCrash, how: "child", show: child },
-    Experiment { kind: FaultKind::OutsideError, how: "", show: outside_error },
+    Experiment { kind: FaultKind::OutsideError, how: "each way", show: outside_error },
 ];
 
 fn plan(script: Scripted) -> Arc<Plan> {

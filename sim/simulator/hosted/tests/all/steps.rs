@@ -340,10 +340,9 @@ async fn shop() {
 
 #[test]
 fn some_seeds_aim_a_partition_at_a_reply_and_an_older_file_keeps_the_clock() {
-    let sim = Sim::new().servers("payments", 1, payments).client("shop", shop);
+    let sim = Sim::new().servers("payments", 1, payments).client("shop", shop).faults([kernel::FaultKind::Partition]);
     let failures = |head: &str| {
-        let (registry, mut scenario) = parse(&sim, head);
-        scenario.faults.retain(|fault| fault.name() == "partition");
+        let (registry, scenario) = parse(&sim, head);
         let runs = (3..48).step_by(4).map(|seed| scenario.run(&registry, seed, Keep::LITTLE).unwrap());
         let is_aimed = |world: &kernel::World| world.decisions().iter().any(|it| world.held_step(it).is_some());
         runs.filter(|run| is_aimed(&run.world) && run.verdict.lines().concat().contains("was charged")).count()

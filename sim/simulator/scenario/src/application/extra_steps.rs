@@ -23,7 +23,12 @@ impl ExtraSteps {
 
     /// How many nodes take each of them.
     pub fn takers(&self, run: &Engine) -> usize {
-        self.takers.iter().filter(|taker| !run.judge.excused.contains(taker)).count()
+        self.available(run).len()
+    }
+
+    fn available(&self, run: &Engine) -> Vec<ProcessId> {
+        let is_available = |taker: &ProcessId| !run.route.omits_extra_steps && !run.judge.excused.contains(taker);
+        self.takers.iter().copied().filter(is_available).collect()
     }
 
     /// Asks for one step, unless the clients are still at work. A list of steps leaves it out, because every run asks.
@@ -37,11 +42,9 @@ impl ExtraSteps {
     pub fn request(&mut self, run: &mut Engine, count: u64) {
         let now = run.world.now();
         (self.requested_at, self.next_reminder) = (Some(now), now + REMINDER);
-        for &taker in &self.takers {
-            if !run.judge.excused.contains(&taker) {
-                run.judge.expect_more_of(taker);
-                run.world.request_steps(taker, count);
-            }
+        for taker in self.available(run) {
+            run.judge.expect_more_of(taker);
+            run.world.request_steps(taker, count);
         }
     }
 

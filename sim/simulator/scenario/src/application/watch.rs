@@ -4,7 +4,7 @@ use super::extra_steps::ExtraSteps;
 use super::landings::Landings;
 use super::rounds::Rounds;
 use super::watch_plan::{AWAKE, Next, Outlook, WatchPlan};
-use crate::application_checks::final_checks::{EXTRA_STEPS_REMEDY, Standing};
+use crate::application_checks::final_checks::Standing;
 use crate::application_checks::storage;
 use crate::engine::route::WatchMode;
 use crate::engine::schedule::{Milestone, Remaining, WatchState};
@@ -15,6 +15,9 @@ use crate::judge::tested::Watched;
 use crate::programs::node_logs::node_of;
 use crate::units::{counted, show_roughly};
 use contract::{Duration, NodeId, ProcessId, Time};
+
+const OMITTED_STEPS: &str = "`finally` fails after one more step, also without faults, so no step has followed the faults: \
+    let it pass for any number of steps, or set `limits.extra_steps = false`";
 
 /// The state of the watch.
 #[derive(Clone)]
@@ -286,9 +289,8 @@ impl Watch {
         }
         if run.judge.final_checks.are_open() {
             let facts = run.judge.final_checks.decide(run.world.now(), accepts_relapse);
-            if let Some(doubt) = run.judge.final_checks.doubt_about_ticks() {
-                run.judge.risk.doubt = Some(doubt);
-            }
+            let omission = run.route.omits_extra_steps.then(|| OMITTED_STEPS.to_owned());
+            run.judge.risk.doubt = run.judge.risk.doubt.take().or(omission).or(run.judge.final_checks.doubt_about_ticks());
             run.add_facts(facts);
             // A failure that was stored without the role stays the same failure.
             if run.judge.violation().map(oracles::Violation::signature) != run.known_failure {
@@ -302,10 +304,7 @@ impl Watch {
 fn report_accepted_relapse(run: &mut Engine) {
     let checks = &run.judge.final_checks;
     if let Some(relapse) = checks.relapse() {
-        let remedy = match checks.minds_extra_steps {
-            true => EXTRA_STEPS_REMEDY,
-            false => "unless that is a bug, set `limits.watch` to a time for which it must hold",
-        };
+        let remedy = "unless that is a bug, set `limits.watch` to a time for which it must hold";
         run.judge.risk.doubt = Some(format!("{relapse}, also without faults: {remedy}"));
     } else {
         let ids = counted(checks.vanished(), "id");

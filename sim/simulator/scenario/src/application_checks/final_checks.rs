@@ -20,10 +20,6 @@ use std::ops::Range;
 /// command has asked another node. Otherwise it has the texts `why`, and `shape` for the signature.
 pub const CHECKED: &str = "system.checked";
 
-/// For a check that fails once the watch has taken its first step.
-pub(crate) const EXTRA_STEPS_REMEDY: &str =
-    "a step follows the faults, so let it pass for any number of steps, or set `limits.extra_steps = false`";
-
 /// What a round has shown.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Standing {
@@ -262,6 +258,11 @@ impl FinalChecks {
     /// Whether the decision was that some command has failed in every round.
     pub fn has_always_failed(&self) -> bool {
         self.is_decided && self.checkers.values().any(|checker| !checker.has_passed)
+    }
+
+    /// Whether the decision was that some plain `finally` fails.
+    pub fn has_failing_command(&self) -> bool {
+        self.is_decided && self.checkers.values().any(|checker| !checker.lists_received && checker.lines().is_none())
     }
 
     /// Whether an id has left a list within this time of its first showing.

@@ -17,6 +17,8 @@ pub struct Route {
     pub(crate) relapses_without_faults: bool,
     /// Whether the knob at a far end of its range also stalls a run without faults.
     pub(crate) stalls_without_faults: bool,
+    /// Whether the run takes no extra steps, because a check fails after one even without faults.
+    pub(crate) omits_extra_steps: bool,
 }
 
 impl Route {

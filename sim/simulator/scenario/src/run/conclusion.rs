@@ -5,11 +5,13 @@
 //! | a copy that heals only a core | for each liveness check, if the run has passed | `copies` |
 //! | the same watch with fewer leaps of the clocks | if the run has failed after a leap | `confirmation` |
 //! | the run without faults | if a stall or a relapse may not need any | `control` |
+//! | the run without extra steps | if a check has failed that cannot bear them | `control` |
 
 use super::confirmation::{Attempt, confirm};
 use super::control::{Control, control_run};
 use super::copies::Copies;
 use crate::engine::{End, Engine, Milestone, Phase};
+use oracles::Violation;
 
 /// Takes a run that has not begun to its verdict. Returns the run that decides it, which is over.
 pub fn conclude(run: Engine) -> Engine {
@@ -22,7 +24,23 @@ pub fn conclude_observed(run: Engine, mut after_slice: impl FnMut(&mut Engine)) 
     // A copy of the world is not free, and most runs need none.
     let start = (run.far_knob.is_some() || run.judge.final_checks.are_open()).then(|| run.clone());
     let start = || start.clone().expect("only a far knob or a final check leads to a control run");
-    decide(run, &Control::new(&start), &mut after_slice)
+    let control = Control::new(&start);
+    let run = decide(run, &control, &mut after_slice);
+    if minds_extra_steps(&run, &control) { decide(control.without_extra_steps(&run), &control, &mut |_| {}) } else { run }
+}
+
+/// Whether a `finally` has failed that also does so after one extra step without any fault, as one does that counts them.
+fn minds_extra_steps(run: &Engine, control: &Control<'_>) -> bool {
+    let checks = &run.judge.final_checks;
+    let is_suspect = run.world().extra_steps() > 0 && checks.has_failing_command();
+    let is_known = !run.explains && run.judge.violation().map(Violation::signature) == run.known_failure;
+    let shows_without_faults = || control_run(control.of(run)).judge.final_checks.minds_extra_steps;
+    is_suspect && (checks.minds_extra_steps || (!is_known && shows_without_faults()))
+}
+
+/// Like [`conclude`], for a run without faults.
+pub(super) fn conclude_control(run: Engine) -> Engine {
+    conclude_begun(run, &|| unreachable!("a run without faults needs no control run"))
 }
 
 /// Like [`conclude`], for a run into which the caller has injected faults. `start` makes it as it was before any event.

@@ -1,6 +1,6 @@
 //! Runs without faults, which show what a system does by itself.
 
-use super::conclusion::conclude_begun;
+use super::conclusion::conclude_control;
 use super::{Finished, Keep};
 use crate::engine::{Alarm, Engine};
 use crate::file::Scenario;
@@ -21,7 +21,7 @@ impl Scenario {
 pub(super) fn control_run(mut run: Engine) -> Engine {
     // Its stall is the result that the caller looks for, and needs neither an explanation nor an excuse.
     (run.explains, run.far_knob) = (false, None);
-    conclude_begun(run, &|| unreachable!("a run without faults needs no control run"))
+    conclude_control(run)
 }
 
 /// Makes the control of a run that has had faults.
@@ -35,12 +35,20 @@ impl<'a> Control<'a> {
         Control { start }
     }
 
+    /// The same draws as `run`, without its extra steps.
+    pub fn without_extra_steps(&self, run: &Engine) -> Engine {
+        let mut again = (self.start)();
+        (again.alarm, again.route.omits_extra_steps) = (run.later_alarm(), true);
+        again.announce("the run is repeated without extra steps");
+        again
+    }
+
     /// The same draws as `run`, healed before the first event.
     pub fn of(&self, run: &Engine) -> Engine {
         let mut control = (self.start)();
         control.forget_recording();
         control.set_patience(None);
-        control.alarm = run.later_alarm();
+        (control.alarm, control.route.omits_extra_steps) = (run.later_alarm(), run.route.omits_extra_steps);
         control.announce("the run is repeated without faults");
         control.calm(run.seed, None);
         control

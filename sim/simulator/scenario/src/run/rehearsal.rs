@@ -1,6 +1,5 @@
 //! Tries an application once without faults, so that a wrong command does not look like a thousand bugs.
 
-use crate::application_checks::final_checks::EXTRA_STEPS_REMEDY;
 use crate::engine::{Alarm, End};
 use crate::failure::exit::Exit;
 use crate::file::{Scenario, ScenarioKind};
@@ -83,7 +82,6 @@ fn causes(Finished { verdict, world, judge, end }: &Finished, scenario: &Scenari
             "`finally.received` prints an id, and not again: it runs several times, so it must not consume its list"
                 .to_owned()
         }
-        _ if checks.minds_extra_steps => format!("{}: {EXTRA_STEPS_REMEDY}", checks.relapse().unwrap_or_default()),
         (End::Violated, Some(complaint)) => complaint,
         (End::Violated, _) if count(INVOKE) > 0 && count(COMPLETE) == 0 && has_test_template => {
             "the first script of the test template fails".to_owned()
