@@ -320,7 +320,7 @@ fn payments() -> hosted::Result {
 }
 
 /// Takes a timeout for a refusal.
-async fn shop() {
+async fn shop() -> hosted::Result {
     use tokio::io::{AsyncReadExt, AsyncWriteExt};
     let ask = |request: [u8; 2]| {
         tokio::time::timeout(Duration::from_millis(300), async move {
@@ -336,6 +336,7 @@ async fn shop() {
             assert!(!matches!(ask([b'?', order]).await, Ok(Ok(1))), "a refused order was charged");
         }
     }
+    Ok(())
 }
 
 #[test]

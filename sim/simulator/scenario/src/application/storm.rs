@@ -2,8 +2,7 @@
 //!
 //! A client is done when its requests are accepted, but a worker may take them much later. So the faults go on while
 //! acknowledged jobs are outstanding, with a new ration whenever the workers make progress. A lost job is outstanding for
-//! ever, so they also end after half of `limits.safety` without progress. Those in force then last to
-//! their ends.
+//! ever, so they also end after half of `limits.safety` without progress. Those in force last to their ends.
 
 use super::deadline;
 use super::extra_steps::ExtraSteps;

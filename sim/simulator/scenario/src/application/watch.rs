@@ -179,8 +179,8 @@ impl Watch {
         if standing == Standing::Wrong { self.end(run, Ending::Wrong) } else { self.follow_plan(run) }
     }
 
-    /// A late job fails no run, since it may wait for a schedule. But if the step before it was done in time, and it only
-    /// when a server was restarted, that server could no longer work. Returns a sentence that says so.
+    /// A late job fails no run, since it may wait for a schedule. But if the step before was done in time, and this one
+    /// only after a restart of a server, that server could no longer work. Returns a sentence that says so.
     fn follow_lateness(&mut self, run: &Engine, is_done: bool) -> Option<String> {
         let (now, sent) = (run.world.now(), self.plan.step?.at);
         if !is_done {
@@ -290,7 +290,8 @@ impl Watch {
         if run.judge.final_checks.are_open() {
             let facts = run.judge.final_checks.decide(run.world.now(), accepts_relapse);
             let omission = run.route.omits_extra_steps.then(|| OMITTED_STEPS.to_owned());
-            run.judge.risk.doubt = run.judge.risk.doubt.take().or(omission).or(run.judge.final_checks.doubt_about_ticks());
+            run.judge.risk.doubt =
+                run.judge.risk.doubt.take().or(omission).or(run.judge.final_checks.doubt_about_ticks());
             run.add_facts(facts);
             // A failure that was stored without the role stays the same failure.
             if run.judge.violation().map(oracles::Violation::signature) != run.known_failure {

@@ -18,11 +18,11 @@ const RECOVERY: u32 = 3;
 /// The least time between two lists. The first one follows a step by half of it.
 const LIST_GAP: Duration = Duration::from_secs(2);
 /// Programs may spin during an outage. Beyond this many system calls in all, a fault of a drawn length ends early.
-const OUTAGE_CALLS: u64 = 40_000;
+const OUTAGE_CALLS: u64 = 120_000;
 /// It still lasts this long, which is beyond the usual leases and timeouts of half a minute.
 const OUTAGE_LEAST: Duration = Duration::from_secs(45);
 /// No further fault begins once the outages have cost this many times [`OUTAGE_CALLS`].
-const OVERDRAFT: u64 = 4;
+const OVERDRAFT: u64 = 2;
 
 /// The long faults of one run.
 #[derive(Clone)]
@@ -129,7 +129,9 @@ impl Windows {
             self.state
         } else if is_begun {
             // Nothing has met it, and it must not overlap with the next one.
-            run.act_on_world(kernel::World::relieve_all);
+            if is_alone(run, slot) {
+                run.act_on_world(kernel::World::relieve_all);
+            }
             self.open(run)
         } else {
             run.act_on_world(|world| world.begin_long(slot, number));
@@ -141,13 +143,13 @@ impl Windows {
         let State::Outage { slot, calls, mut steps } = self.state else { unreachable!("a fault is in force") };
         let (now, effect) = (run.world.now(), run.world.effect_of(slot).expect("it has taken effect"));
         let spent = self.spent.1 + run.judge.logs.system_calls().saturating_sub(calls);
-        let is_drawn = run.scenario.faults[slot].lasts.is_none() && run.scenario.scripted_faults().next().is_none();
-        if is_drawn && spent > OUTAGE_CALLS && (effect.start + OUTAGE_LEAST..effect.end).contains(&now) {
+        let is_alone = is_alone(run, slot);
+        let may_end = is_alone && run.scenario.faults[slot].lasts.is_none();
+        if may_end && spent > OUTAGE_CALLS && (effect.start + OUTAGE_LEAST..effect.end).contains(&now) {
             run.act_on_world(kernel::World::relieve_all);
         }
         // A process that was asked to stop is down for all of the time once it has.
-        let end =
-            if run.scenario.scripted_faults().next().is_none() { run.world.faults_end() } else { Some(effect.end) };
+        let end = if is_alone { run.world.faults_end() } else { Some(effect.end) };
         let Some(end) = end.filter(|end| *end > now) else {
             self.spent = (self.spent.0 + now.since(effect.start), spent);
             return State::Recovery { since: now, has_stepped: false, next_list: None };
@@ -187,4 +189,10 @@ impl Windows {
             Some(State::Recovery { since, has_stepped, next_list: Some(now + LIST_GAP.max(now.since(latest) / 2)) })
         }
     }
+}
+
+/// Whether no other fault is in force, which would end together with this one.
+fn is_alone(run: &Engine, slot: usize) -> bool {
+    let others = (0..run.scenario.faults.len()).filter(|other| *other != slot);
+    others.filter_map(|other| run.world.effect_of(other)).all(|effect| effect.end <= run.world.now())
 }

@@ -26,7 +26,11 @@ pub fn conclude_observed(run: Engine, mut after_slice: impl FnMut(&mut Engine)) 
     let start = || start.clone().expect("only a far knob or a final check leads to a control run");
     let control = Control::new(&start);
     let run = decide(run, &control, &mut after_slice);
-    if minds_extra_steps(&run, &control) { decide(control.without_extra_steps(&run), &control, &mut |_| {}) } else { run }
+    if minds_extra_steps(&run, &control) {
+        decide(control.without_extra_steps(&run), &control, &mut |_| {})
+    } else {
+        run
+    }
 }
 
 /// Whether a `finally` has failed that also does so after one extra step without any fault, as one does that counts them.

@@ -93,7 +93,10 @@ fn fault(scenario: &Scenario, last: &Finished, slot: u32) -> Vec<String> {
         if !decision.message {
             let lasts = nanos(world.lasting(decision));
             let healed = nanos(scenario.limits.safety);
-            let end = if decision.at.saturating_add(lasts) > healed && !scenario.swarm.liveness {
+            let end = if decision.at.saturating_add(lasts) > healed
+                && !scenario.swarm.liveness
+                && !scenario.kind.has_executables()
+            {
                 "until the run is healed".to_owned()
             } else {
                 format!("for {}", seconds(lasts))
