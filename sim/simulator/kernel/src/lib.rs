@@ -11,7 +11,7 @@
 //! | which faults exist | `fault/catalogue.rs` |
 //! | when a fault occurs, and what it does | `inject/mod.rs`, `inject/pace.rs` |
 //! | where the faults of an application fall | `points/mod.rs` |
-//! | for how long they last, and when none may begin | `outages.rs`, `inject/long.rs` |
+//! | for how long they last, and when none may begin | `inject/effects.rs`, `inject/long.rs` |
 //! | what a power loss leaves | `disk/mod.rs` |
 //! | what reports learn about a run | `note.rs`, `narrator.rs` |
 //! | why a seed repeats its run | `draw.rs` |

@@ -224,11 +224,12 @@ fn the_temporary_directory_exists_before_the_disk_has_it() {
         assert_eq!(number(fs::remove_dir(&folder)), libc::EBUSY);
         let unnamed = rustix::fs::open(&folder, OFlags::TMPFILE | OFlags::RDWR, Mode::RUSR);
         assert_eq!(unnamed.unwrap_err(), rustix::io::Errno::OPNOTSUPP);
+        // Only the reading of the clock takes time.
         say((began.elapsed(), fs::read_dir("/").unwrap().count()));
         fs::write(folder.join("file"), "x").unwrap();
         say((folder.metadata().unwrap().ino() == before.ino(), fs::read_dir(folder).unwrap().count()));
     };
-    assert_eq!(said(&alone(program), 0), ["(0ns, 0)", "(true, 1)"]);
+    assert_eq!(said(&alone(program), 0), ["(1µs, 0)", "(true, 1)"]);
 }
 
 #[test]

@@ -72,7 +72,8 @@ fn a_lookup_takes_time_and_may_fail() {
     let server = || {
         let began = Instant::now();
         "client:1".to_socket_addrs().unwrap();
-        say(began.elapsed() > Duration::ZERO);
+        // A reading of the clock takes that long.
+        say(began.elapsed() > Duration::from_micros(1));
         sleep(3 * SECOND);
         "localhost:1".to_socket_addrs().unwrap();
         say("client:1".to_socket_addrs().is_err_and(|error| error.to_string().contains("Temporary failure")));

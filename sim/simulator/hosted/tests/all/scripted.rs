@@ -12,7 +12,7 @@ pub enum Input {
     Notice(Notice),
 }
 
-/// Passes each input to a function. It wants every notice.
+/// Passes each input to a function. It wants every notice but those that all get when the faults end.
 #[derive(Clone, Copy)]
 pub struct Scripted(pub fn(Input, &mut dyn Host) -> Result<(), Halt>);
 
@@ -51,7 +51,7 @@ impl Cell for Scripted {
         "Scripted".to_owned()
     }
     fn wants(&self, notice: Notice) -> bool {
-        notice != Notice::Healed
+        !matches!(notice, Notice::Healed | Notice::Relieved)
     }
     fn notify(&mut self, notice: Notice, host: &mut dyn Host) -> Result<(), Stop> {
         Ok(self.0(Input::Notice(notice), host)?)

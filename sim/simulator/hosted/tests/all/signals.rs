@@ -167,7 +167,8 @@ fn waits_end_late_and_sometimes_without_a_cause() {
         for _ in 0..40 {
             let began = Instant::now();
             drop(Condvar::new().wait_timeout(lock.lock().unwrap(), timeout));
-            say(began.elapsed().cmp(&timeout));
+            // Both this function and the wait read the clock.
+            say(began.elapsed().cmp(&(timeout + Duration::from_micros(2))));
         }
     }
     let all = |sim: Sim| (0..20).flat_map(|seed| said(&sim, seed)).collect::<BTreeSet<_>>();

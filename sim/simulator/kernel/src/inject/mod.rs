@@ -10,6 +10,7 @@ mod aim;
 mod causes;
 mod crash;
 pub mod disk;
+mod effects;
 mod long;
 mod network;
 mod outside;

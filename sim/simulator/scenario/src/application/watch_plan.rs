@@ -311,7 +311,7 @@ mod tests {
     fn work_that_is_left_gets_no_step_and_in_a_thorough_watch_an_unbroken_hour() {
         let last = |mode, rate| {
             let (steps, spans) = follow(mode, rate, false);
-            assert_eq!(steps, []);
+            assert_eq!(steps.len(), 0);
             spans.last().copied()
         };
         assert_eq!(last(WatchMode::Usual, 100), Some((718, 720)));

@@ -18,11 +18,13 @@ const RECOVERY: u32 = 3;
 /// The least time between two lists. The first one follows a step by half of it.
 const LIST_GAP: Duration = Duration::from_secs(2);
 /// Programs may spin during an outage. Beyond this many system calls in all, a fault of a drawn length ends early.
-const OUTAGE_CALLS: u64 = 120_000;
+const OUTAGE_CALLS: u64 = 40_000;
+/// One seed in this many may spend this many times as much, so that servers that poll also meet the longest outages.
+const LAVISH: (u64, u64) = (9, 6);
 /// It still lasts this long, which is beyond the usual leases and timeouts of half a minute.
 const OUTAGE_LEAST: Duration = Duration::from_secs(45);
-/// No further fault begins once the outages have cost this many times [`OUTAGE_CALLS`].
-const OVERDRAFT: u64 = 2;
+/// No further fault begins once the outages have cost this much more.
+const OVERDRAFT: u64 = 120_000;
 
 /// The long faults of one run.
 #[derive(Clone)]
@@ -103,7 +105,7 @@ impl Windows {
     }
 
     fn open(&mut self, run: &mut Engine) -> State {
-        let next = self.coming.pop_front().filter(|_| self.spent.1 < OVERDRAFT * OUTAGE_CALLS);
+        let next = self.coming.pop_front().filter(|_| self.spent.1 < budget(run) + OVERDRAFT);
         let Some((slot, number)) = next else { return State::Over };
         run.alarm = run.later_alarm();
         let is_begun = !run.world.aim_long(slot, number);
@@ -145,7 +147,7 @@ impl Windows {
         let spent = self.spent.1 + run.judge.logs.system_calls().saturating_sub(calls);
         let is_alone = is_alone(run, slot);
         let may_end = is_alone && run.scenario.faults[slot].lasts.is_none();
-        if may_end && spent > OUTAGE_CALLS && (effect.start + OUTAGE_LEAST..effect.end).contains(&now) {
+        if may_end && spent > budget(run) && (effect.start + OUTAGE_LEAST..effect.end).contains(&now) {
             run.act_on_world(kernel::World::relieve_all);
         }
         // A process that was asked to stop is down for all of the time once it has.
@@ -195,4 +197,9 @@ impl Windows {
 fn is_alone(run: &Engine, slot: usize) -> bool {
     let others = (0..run.scenario.faults.len()).filter(|other| *other != slot);
     others.filter_map(|other| run.world.effect_of(other)).all(|effect| effect.end <= run.world.now())
+}
+
+/// The system calls that the outages of a run may cost.
+fn budget(run: &Engine) -> u64 {
+    if run.seed % LAVISH.0 == 1 { LAVISH.1 * OUTAGE_CALLS } else { OUTAGE_CALLS }
 }

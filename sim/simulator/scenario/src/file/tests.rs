@@ -74,6 +74,7 @@ fn a_declared_key_of_a_repeated_table_is_read_and_written() {
                     format!("[program.box]\nimage = '.'\nargs = ['a']\n{} = '2'", key.name)
                 }
                 "points" => "[[fault]]\nkind = 'power_loss'\npoints = true".to_owned(),
+                "long" => "program.client.step = ':'\n[[fault]]\nkind = 'pause'\nlong = true".to_owned(),
                 "timeout" => "program.client.step = ':'\nprogram.client.timeout = '9s'".to_owned(),
                 name => format!("{table}{name} = {}", key.expected().1),
             });

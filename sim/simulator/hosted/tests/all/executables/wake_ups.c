@@ -63,5 +63,6 @@ int main(int count, char **given) {
     usleep(30000), clock_gettime(CLOCK_MONOTONIC, &start);
     for (long round = 0; round < 4000; round++) go_round(round);
     clock_gettime(CLOCK_MONOTONIC, &end);
-    assert(end.tv_sec == start.tv_sec && end.tv_nsec == start.tv_nsec);
+    // Only the reading of the clock has taken time.
+    assert(end.tv_sec == start.tv_sec && end.tv_nsec == start.tv_nsec + 1000);
 }
