@@ -132,6 +132,7 @@ impl Sim {
     }
 
     /// Lets the seed inject these faults, each at intervals of up to two seconds or 30 messages of the clients.
+    /// Some seeds also aim a pause or a partition at a request or its reply.
     pub fn faults(mut self, kinds: impl IntoIterator<Item = FaultKind>) -> Sim {
         self.faults.extend(kinds);
         self
@@ -199,7 +200,8 @@ impl Sim {
         // These come last, so that a call of `faults` does not change what the seed draws for a `[[fault]]`.
         let kinds = self.faults.iter().map(|kind| fault(*kind, None));
         let variants = self.variants.iter().map(|variant| fault(variant.kind(), Some(*variant)));
-        for fault in kinds.chain(variants) {
+        let aimed = self.faults.iter().filter(|kind| kind.is_partition() || **kind == FaultKind::Pause);
+        for fault in kinds.chain(variants).chain(aimed.map(|kind| untimed(*kind))) {
             merge(&mut file, entry("fault", vec![fault]));
         }
         file.to_string()
@@ -246,6 +248,11 @@ fn fault(kind: FaultKind, variant: Option<FaultVariant>) -> Table {
     let keys = [("kind", kind.name()), ("every", EVERY), ("operations", OPERATIONS)];
     let variant = variant.map(|variant| ("variant", variant.name()));
     keys.into_iter().chain(variant).flat_map(|(key, value)| entry(key, value)).collect()
+}
+
+/// Only a fault without a schedule is aimed at the programs' requests and replies.
+fn untimed(kind: FaultKind) -> Table {
+    entry("kind", kind.name()).into_iter().chain(entry("limit", 2)).collect()
 }
 
 /// A table with one key.

@@ -345,12 +345,9 @@ fn some_seeds_aim_a_partition_at_a_reply_and_an_older_file_keeps_the_clock() {
     let failures = |head: &str| {
         let (registry, scenario) = parse(&sim, head);
         let runs = (3..48).step_by(4).map(|seed| scenario.run(&registry, seed, Keep::LITTLE).unwrap());
-        let runs = runs.inspect(|run| {
-            eprintln!("DBG {:?} {:?} {:?}", run.world.decisions().len(), run.verdict.faults, run.verdict.lines())
-        });
         let is_aimed = |world: &kernel::World| world.decisions().iter().any(|it| world.held_step(it).is_some());
         runs.filter(|run| is_aimed(&run.world) && run.verdict.lines().concat().contains("was charged")).count()
     };
-    assert!(failures("") >= 3, "{}", failures(""));
+    assert!(failures("") >= 3);
     assert_eq!(failures("behaviour = 12"), 0);
 }
