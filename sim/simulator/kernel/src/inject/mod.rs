@@ -178,9 +178,9 @@ impl World {
         self.faults.begin_numbered(slot, number);
         self.record_begin(&occurrence, &[target]);
         if fault.kind.is_crash() {
-            self.hit(slot, victim, lasts)
+            self.hit(slot, victim, lasts);
         } else {
-            self.strike(fault, &mut occurrence)
+            self.strike(fault, &mut occurrence);
         }
         self.queue.push(self.now + lasts, Event::EndOccurrence(slot as u32));
     }

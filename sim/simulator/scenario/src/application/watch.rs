@@ -184,7 +184,7 @@ impl Watch {
     fn follow_lateness(&mut self, run: &Engine, is_done: bool) -> Option<String> {
         let (now, sent) = (run.world.now(), self.plan.step?.at);
         if !is_done {
-            self.overdue_at = Some(now).filter(|_| now >= sent + run.scenario.limits.liveness);
+            self.overdue_at = (now >= sent + run.scenario.limits.liveness).then_some(now);
             return None;
         }
         let overdue_at = self.overdue_at.take();

@@ -455,7 +455,7 @@ fn text_of(line: &Value) -> Option<&str> {
 }
 
 fn step_id(id: &Value) -> Option<u64> {
-    if let Value::Number(number) = id { u64::try_from(*number).ok() } else { text_of(id)?.parse().ok() }
+    if let Value::Number(number) = id { Some(*number) } else { text_of(id)?.parse().ok() }
 }
 
 fn why(failure: &Observed) -> &str {
