@@ -61,7 +61,7 @@ fn further_keys_are_merged_with_those_of_the_methods() {
     let scenario = Scenario::parse("test.toml", &sim.scenario(), &sim.registry()).unwrap();
     assert_eq!((&*scenario.title, scenario.limits.requests), ("mine", 4));
     assert_eq!(scenario.expect.oracles, ["convergence", "set"]);
-    assert_eq!(Vec::from_iter(scenario.faults.iter().map(|it| it.name())), ["loss", "clog", "pause"]);
+    assert_eq!(Vec::from_iter(scenario.faults.iter().map(|it| it.name())), ["loss", "clog", "pause", "pause"]);
     assert_eq!(scenario.node_names(), ["db-0", "db-1", "idle-0", "program-0"]);
     assert!(["setup", "/bin/sleep", "\"9\""].iter().all(|kept| scenario.text().contains(kept)), "{}", scenario.text());
 }

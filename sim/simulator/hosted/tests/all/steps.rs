@@ -341,13 +341,16 @@ async fn shop() -> hosted::Result {
 
 #[test]
 fn some_seeds_aim_a_partition_at_a_reply_and_an_older_file_keeps_the_clock() {
-    let sim = Sim::new().servers("payments", 1, payments).client("shop", shop).faults([kernel::FaultKind::Partition]);
-    let failures = |head: &str| {
+    let sim = || Sim::new().servers("payments", 1, payments).client("shop", shop);
+    let failures = |sim: Sim, head: &str, rounds: u64| {
         let (registry, scenario) = parse(&sim, head);
-        let runs = (3..48).step_by(4).map(|seed| scenario.run(&registry, seed, Keep::LITTLE).unwrap());
+        let runs = (0..rounds).map(|round| scenario.run(&registry, 4 * round + 3, Keep::LITTLE).unwrap());
         let is_aimed = |world: &kernel::World| world.decisions().iter().any(|it| world.held_step(it).is_some());
         runs.filter(|run| is_aimed(&run.world) && run.verdict.lines().concat().contains("was charged")).count()
     };
-    assert!(failures("") >= 3);
-    assert_eq!(failures("behaviour = 12"), 0);
+    let untimed = || sim().with("fault = [{ kind = 'partition' }]");
+    assert!(failures(untimed(), "", 12) >= 6);
+    assert_eq!(failures(untimed(), "behaviour = 12", 12), 0);
+    // Here partitions by the clock mostly come first.
+    assert!(failures(sim().faults([kernel::FaultKind::Partition]), "", 100) > 0);
 }
