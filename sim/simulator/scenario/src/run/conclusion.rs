@@ -42,11 +42,6 @@ fn minds_extra_steps(run: &Engine, control: &Control<'_>) -> bool {
     is_suspect && (checks.minds_extra_steps || (!is_known && shows_without_faults()))
 }
 
-/// Like [`conclude`], for a run without faults.
-pub(super) fn conclude_control(run: Engine) -> Engine {
-    conclude_begun(run, &|| unreachable!("a run without faults needs no control run"))
-}
-
 /// Like [`conclude`], for a run into which the caller has injected faults. `start` makes it as it was before any event.
 pub fn conclude_begun(run: Engine, start: &dyn Fn() -> Engine) -> Engine {
     decide(run, &Control::new(start), &mut |_| {})

@@ -1,6 +1,6 @@
 //! Runs without faults, which show what a system does by itself.
 
-use super::conclusion::conclude_control;
+use super::conclusion::conclude_begun;
 use super::{Finished, Keep};
 use crate::engine::{Alarm, Engine};
 use crate::file::Scenario;
@@ -21,7 +21,7 @@ impl Scenario {
 pub(super) fn control_run(mut run: Engine) -> Engine {
     // Its stall is the result that the caller looks for, and needs neither an explanation nor an excuse.
     (run.explains, run.far_knob) = (false, None);
-    conclude_control(run)
+    conclude_begun(run, &|| unreachable!("a run without faults needs no control run"))
 }
 
 /// Makes the control of a run that has had faults.
