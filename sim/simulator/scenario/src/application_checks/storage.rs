@@ -19,6 +19,7 @@ pub(crate) fn is_any_gone(missing: &[u64], listed: &[u64], world: &World, logs: 
         && missing.iter().any(|id| !stored.contains(id) && !may_be_in_memory(*id, world, logs))
 }
 
+/// `None` if some file cannot be searched.
 fn ids_on_disks(world: &World) -> Option<BTreeSet<u64>> {
     let mut ids = BTreeSet::new();
     for node in (0..world.plan().nodes.len() as u32).map(NodeId) {
@@ -27,7 +28,9 @@ fn ids_on_disks(world: &World) -> Option<BTreeSet<u64>> {
                 return None;
             }
             ids.extend(step_ids(path.as_bytes()));
-            ids.extend(step_ids(&world.read_file(node, path.trim_start_matches('/')).unwrap_or_default()));
+            if bytes > 0 {
+                ids.extend(step_ids(&world.read_file(node, path.trim_start_matches('/'))?));
+            }
         }
     }
     Some(ids)
