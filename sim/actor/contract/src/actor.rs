@@ -83,6 +83,8 @@ pub enum HaltCause {
     EntryTooLong,
     /// A program has exited with a code other than 0.
     ErrorExit,
+    /// A server has exited with 0, and is started again. That is no failure.
+    CleanExit,
 }
 
 impl HaltCause {
@@ -95,6 +97,7 @@ impl HaltCause {
         match self {
             HaltCause::EntryTooLong => "entry_too_long",
             HaltCause::ErrorExit => "error_exit",
+            HaltCause::CleanExit => "clean_exit",
         }
     }
 }

@@ -1,4 +1,4 @@
-//! Recognises the databases that a developer's own trials have left in the project, so that nodes start without them.
+//! Recognises what a developer's own work has left in the project, so that nodes start without it: databases and secrets.
 //!
 //! A database that git tracks is a fixture. All others are missing in a fresh checkout, so a run must not depend on them.
 
@@ -65,6 +65,23 @@ impl Leftovers {
             || self.project.join(path).join("postmaster.opts").exists()
             || ignores(&rules, path, self.project.join(path).is_dir())
     }
+}
+
+/// Whether this is a file of variables that git ignores, such as `.env`. `top` is the mounted folder that has it.
+pub(crate) fn is_private_env(top: &Path, file: &Path) -> bool {
+    let name = file.file_name().unwrap_or_default().to_string_lossy();
+    let is_named = name == ".envrc" || name.starts_with(".env.") || name.ends_with(".env");
+    let Some(folder) = file.parent().filter(|_| is_named && file.is_file()) else { return false };
+    // The answer depends on git.
+    scenario::note_unrecorded_input();
+    let asked = Command::new("git").args(["check-ignore", "-q", "--", &name]).current_dir(folder).output();
+    if let Some(code @ (0 | 1)) = asked.inspect_err(crate::shortage::check).ok().and_then(|it| it.status.code()) {
+        return code == 0;
+    }
+    folder.ancestors().take_while(|above| above.starts_with(top)).any(|above| {
+        let rules = std::fs::read_to_string(above.join(".gitignore")).unwrap_or_default();
+        ignores(&rules, &file.trim_prefix(above).to_string_lossy(), false)
+    })
 }
 
 fn without_companion(name: &str) -> &str {

@@ -1,7 +1,7 @@
 //! The files of this machine that the executables of a node can read.
 
 use crate::bytecode::{self, Compiled};
-use crate::leftovers::Leftovers;
+use crate::leftovers::{self, Leftovers};
 use crate::{root, shortage};
 use contract::program::{Container, Image, Inode};
 use scenario::{Aspect, PROJECT, hash_file, resolve_in};
@@ -132,6 +132,13 @@ impl Mounts {
         leftovers.around(path.get(PROJECT.len() + 1..)?.as_ref())
     }
 
+    /// Whether a node does not see this file, because it may hold real secrets. One that is mounted itself shows.
+    pub fn is_private(&self, path: &str) -> bool {
+        let target = self.target(path).filter(|target| *target != path && !SYSTEM.contains(target));
+        let is_private = |(target, source): (&str, PathBuf)| leftovers::is_private_env(&self.sources[target], &source);
+        path.contains(".env") && target.zip(self.source(path)).is_some_and(is_private)
+    }
+
     /// The innermost mount that has this path.
     fn target<'p>(&self, path: &'p str) -> Option<&'p str> {
         let mut target = path;
@@ -190,7 +197,8 @@ impl Mounts {
 
     fn examine(&self, path: &str, source: PathBuf) -> Option<Mounted> {
         Aspect::Entry.note(&source);
-        let Some(mut metadata) = source.symlink_metadata().ok().filter(|_| self.old_database(path).is_none()) else {
+        let is_shown = |_: &Metadata| self.old_database(path).is_none() && !self.is_private(path);
+        let Some(mut metadata) = source.symlink_metadata().ok().filter(is_shown) else {
             // The interpreter that makes bytecode runs on this machine, and is not that of an image.
             return match self.leads(path).next() {
                 Some(_) => Some(Mounted::Directory),

@@ -75,6 +75,15 @@ impl Executable {
     }
 }
 
+/// Whose shell command something is.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Author {
+    /// It runs as it was written, as in production.
+    System,
+    /// It fails if any of its parts does.
+    Test,
+}
+
 /// The arguments of `execve`.
 #[derive(Clone)]
 pub(crate) struct Command {
@@ -84,7 +93,7 @@ pub(crate) struct Command {
 }
 
 impl Command {
-    /// Whether this is the shell of a command of the scenario.
+    /// Whether this is the shell of a command of the test.
     pub fn is_guarded(&self) -> bool {
         self.args.get(2).is_some_and(|script| script.as_bytes().starts_with(shell::PRELUDE.as_bytes()))
     }
@@ -209,14 +218,23 @@ impl Setup {
         self.container().map(|it| &*it.workdir).or_else(project).unwrap_or_default()
     }
 
+    /// Whether a server that has exited with 0 is started again. In a set-up, it has done its part.
+    pub fn always_restarts(&self) -> bool {
+        self.executable().is_some_and(|it| it.start.always_restarts && !it.start.is_set_up)
+    }
+
     /// Runs a command of the scenario in the shell, or by itself in an image that has none.
-    pub fn shell_command(&self, command: &str) -> Result<Command, String> {
+    pub fn shell_command(&self, command: &str, author: Author) -> Result<Command, String> {
         let words = if self.container().is_some_and(|it| !it.has_shell) {
             plain_words(&self.fill(command)?)
                 .ok_or_else(|| format!("`{command}` needs a shell, but the image has none"))?
         } else {
-            let script = self.executable().map_or_default(|it| it.with_exec(command));
-            vec![SHELL.to_owned(), "-c".to_owned(), shell::guarded(&self.fill(&script)?)]
+            let script = self.fill(&self.executable().map_or_default(|it| it.with_exec(command)))?;
+            vec![
+                SHELL.to_owned(),
+                "-c".to_owned(),
+                if author == Author::Test { shell::guarded(&script) } else { script },
+            ]
         };
         let args = words.iter().map(|word| c_string(word)).collect::<Result<_, _>>()?;
         Ok(Command { path: words[0].clone(), args, env: self.env.clone() })
@@ -254,7 +272,10 @@ impl Setup {
     /// Adds what the scenario gives its role, with the placeholders filled in for this node.
     fn add_program(&mut self, program: &ProgramSpec) -> Result<(), String> {
         match (self.application().map(|it| &it.main), self.container()) {
-            (Some(Main::Command(command)), _) => self.args = self.shell_command(command)?.args,
+            (Some(Main::Command(command)), _) => {
+                let is_test = self.kind == RoleKind::Workload && self.executable().is_some_and(|it| !it.start.is_once);
+                self.args = self.shell_command(command, if is_test { Author::Test } else { Author::System })?.args;
+            }
             (Some(Main::Path), Some(it)) => {
                 self.args = it.entry.iter().map(|it| c_string(it)).collect::<Result<_, _>>()?;
             }
@@ -262,6 +283,11 @@ impl Setup {
         }
         for arg in &program.args {
             self.args.push(c_string(&self.fill(arg)?)?);
+        }
+        if let Some(first) = self.executable().and_then(|it| it.start.before_start.as_deref()) {
+            let script = format!("({}\n); exec \"$@\"", self.fill(first)?);
+            let words = [SHELL, "-c", &script, "before_start"].into_iter().map(c_string);
+            self.args.splice(..0, words.collect::<Result<Vec<_>, _>>()?);
         }
         let mut env = self.usual_env();
         if self.application().is_some_and(|it| it.is_beside_test_template)

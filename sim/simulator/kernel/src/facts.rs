@@ -25,9 +25,12 @@ impl Facts {
         self.0.iter().any(|fact| fact.process == process && fact.at.0 > now)
     }
 
-    /// Removes the facts of `process` that are later than `now`.
-    pub fn cut(&mut self, process: ProcessId, now: u64) {
-        self.0.retain(|fact| fact.process != process || fact.at.0 <= now);
+    /// Removes the facts of `process` that are later than `now`. Returns whether its exit was among them.
+    pub fn cut(&mut self, process: ProcessId, now: u64) -> bool {
+        let is_undone = |fact: &Observed| fact.process == process && fact.at.0 > now;
+        let has_exit = self.0.iter().any(|fact| is_undone(fact) && fact.mark.kind == "system.exit");
+        self.0.retain(|fact| !is_undone(fact));
+        has_exit
     }
 
     /// Changes the times of the facts of `process` that are later than `now`.

@@ -143,8 +143,7 @@ impl World {
         lifecycle.exit = Some(Exit { at, boot });
         lifecycle.halt = fact.text("why").map(Arc::from);
         lifecycle.notices = 0;
-        let has_failed = lifecycle.halt.is_some();
-        self.follow_exit(process, at, has_failed);
+        self.follow_exit(process, at, &fact);
         self.add_fact(process, at, event, fact);
     }
 

@@ -21,6 +21,8 @@ pub(crate) struct Outages {
     pub until: u64,
     /// What is left of the long faults that were ended early, by the slot and the key of their decisions.
     pub shortened: BTreeMap<(u32, u64), u64>,
+    /// Until then retries get ever rarer, as during a long fault.
+    pub slow_retries_until: u64,
     /// No occurrence begins before this time.
     pub quiet_until: u64,
     /// The latest occurrence of each slot of the kind `outside_error`.

@@ -5,7 +5,7 @@ use crate::servers::{DiskTemplates, ISOLATED_FAILURES, RestartLoop};
 use crate::world::World;
 use contract::machine::Notice;
 use contract::time::nanos;
-use contract::{Duration, NodeId, Payload, ProcessId, Wall};
+use contract::{Duration, Fact, HaltCause, NodeId, Payload, ProcessId, Wall};
 use std::sync::Arc;
 
 /// A server that runs for this long has started.
@@ -33,7 +33,7 @@ impl World {
     }
 
     /// Counts the end of an incarnation, whatever its cause.
-    pub(crate) fn follow_exit(&mut self, process: ProcessId, at: u64, has_failed: bool) {
+    pub(crate) fn follow_exit(&mut self, process: ProcessId, at: u64, exit: &Fact) {
         let has_started = self.has_started(process, at);
         let node = self.topology.node_of(process);
         let is_stricken = self.faults.active().any(|victims| victims.contains(&node));
@@ -41,7 +41,9 @@ impl World {
         let has_talked = std::mem::take(&mut it.has_talked);
         if has_started {
             *it = RestartLoop::default();
-        } else if has_failed {
+        } else if HaltCause::CleanExit.is_cause_of(exit) {
+            *it = RestartLoop { clean_exits: it.clean_exits + 1, ..RestartLoop::default() };
+        } else if exit.text("why").is_some() {
             it.failures += 1;
             it.isolated_failures += u32::from(!has_talked && !is_stricken);
         }

@@ -13,6 +13,8 @@ use std::sync::Arc;
 pub(crate) const ISOLATED_FAILURES: u32 = 5;
 /// Any server waits a little longer after this many failures.
 const FAILURES: u32 = 16;
+/// After an exit with 0, the wait doubles from the first of these to the second, in nanoseconds. Docker does the same.
+const CLEAN_WAITS: (u64, u64) = (100_000_000, 60_000_000_000);
 
 /// The files that each new disk of a node begins with.
 pub type DiskTemplates = BTreeMap<NodeId, Arc<FileSystem>>;
@@ -43,6 +45,8 @@ pub(crate) struct RestartLoop {
     pub failures: u32,
     /// The failures since it last talked to another node, without those during a fault of its own node.
     pub isolated_failures: u32,
+    /// Its exits with 0 since it last stayed up.
+    pub clean_exits: u32,
     /// Whether the current incarnation has talked to another node.
     pub has_talked: bool,
     /// The sum of its waits in this phase of the run.
@@ -70,7 +74,9 @@ impl Servers {
 
     /// During a long outage the waits grow fast, but end with it.
     pub fn backoff(&self, it: RestartLoop, now: u64, outage_left: u64) -> u64 {
-        if outage_left > 0 {
+        if it.failures == 0 && it.clean_exits > 0 {
+            return (CLEAN_WAITS.0 << (it.clean_exits - 1).min(16)).min(CLEAN_WAITS.1);
+        } else if outage_left > 0 {
             return it.waited.saturating_mul(3).min(outage_left);
         }
         let is_isolated = it.isolated_failures >= ISOLATED_FAILURES;

@@ -34,6 +34,8 @@ pub(crate) struct Work {
     pub points: Option<Box<Points>>,
     pub outages: Outages,
     pub bookmarks: Bookmarks,
+    /// The latest step of each node that has a bookmark.
+    pub own_steps: std::collections::BTreeMap<contract::ProcessId, u64>,
     pub claims: BTreeMap<Claim, Vec<ProcessId>>,
 }
 

@@ -40,6 +40,8 @@ pub struct Finding {
 pub enum FindingKind {
     /// An invariant was broken.
     Violation,
+    /// That invariant is broken because a database has lost what it had confirmed.
+    StoreLoss,
     /// No run has shown a planted defect, or another oracle than the expected one has.
     MissedDefect,
     /// The healed system has not converged.
@@ -107,6 +109,7 @@ impl FindingKind {
         use FindingKind as Kind;
         match self {
             Kind::Violation | Kind::MissedDefect => Effect::Fails(Exit::Violated, Blame::Program),
+            Kind::StoreLoss => Effect::Fails(Exit::Violated, Blame::Store),
             Kind::Stall => Effect::Fails(Exit::NotConverged, Blame::Program),
             Kind::SlowProgress | Kind::EventLimit | Kind::TimeLimit => Effect::Fails(Exit::NotConverged, Blame::Limit),
             Kind::Panic => Effect::Fails(Exit::Panicked, Blame::Program),
@@ -193,7 +196,7 @@ impl Finding {
     /// Why a handler was unwound.
     pub(crate) fn of_interruption(reason: Interruption, caught: &Caught) -> Finding {
         let kind = match reason {
-            Interruption::Failed(Blame::Program) => FindingKind::Panic,
+            Interruption::Failed(Blame::Program | Blame::Store) => FindingKind::Panic,
             Interruption::Failed(Blame::Simulator) => FindingKind::SimulatorGap,
             Interruption::Failed(Blame::Limit) => FindingKind::ResourceLimit,
             Interruption::Failed(Blame::Machine) => FindingKind::MachineFailure,

@@ -46,7 +46,7 @@ pub mod units;
 pub mod verdict;
 
 pub use application_checks::final_checks::CHECKED;
-pub use application_readers::handovers::Handover;
+pub use application_readers::handovers::{DiskUse, Handover};
 pub use draw::liveness;
 pub use draw::setup::Drawn;
 pub use engine::stalls;

@@ -162,7 +162,7 @@ impl Report {
         // The next pass over functions needs the memory of this run's programs.
         let course = Some(course).filter(Course::has_logs);
         // A run that avoids a gap or a limit says nothing about the program, and reaching a limit again is slow.
-        let alone = blame.filter(|blame| *blame != Blame::Program);
+        let alone = blame.filter(|blame| !blame.is_bug());
         let alone = alone.map(|_| "the failure is not the program's, so no other run was tried".to_owned());
         let slice = causes::slice(&failing);
         let sites = if failing.verdict.failed() {
@@ -197,7 +197,7 @@ fn sentence(run: &Run, plan: &Plan, blame: Option<Blame>) -> String {
     let when = run.verdict.evidence().iter().filter_map(|number| run.index(*number)).max();
     let when = when.map_or_default(|index| format!(" at {}", Time(run.events[index].at)));
     let end = Time(verdict.virtual_time);
-    if let Some(blame) = blame.filter(|blame| *blame != Blame::Program) {
+    if let Some(blame) = blame.filter(|blame| !blame.is_bug()) {
         return format!("Stopped at {end} by {}.", blame.culprit());
     }
     match verdict.exit() {

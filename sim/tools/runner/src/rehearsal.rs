@@ -14,13 +14,14 @@ pub(crate) fn is_needed(scenario: &Scenario) -> bool {
     scenario.kind.is_application() && scenario.saved_seed().is_none()
 }
 
-/// Returns a notice if the run fails, which the sweep will then explain.
+/// Returns a notice if the run does not pass, which the sweep will then explain.
 pub(crate) fn rehearse(scenario: &Scenario, registry: &Registry, limit: Duration) -> Result<Option<String>, Refusal> {
     let path = &scenario.path;
     let run =
         RunLimit::new(limit).watch(scenario, 2, "a run without faults", |alarm| scenario.rehearse(registry, alarm));
     match run.map_err(|why| Refusal::Scenario(why.to_string()))? {
         Rehearsal::Passed => Ok(None),
+        Rehearsal::Inconclusive(why) => Ok(Some(format!("{path} is inconclusive even without faults: {why}"))),
         Rehearsal::Failed(lines) => Ok(Some(format!("{path} fails even without faults: {}", lines.join("\n  ")))),
         Rehearsal::Impossible(lines) => {
             Err(Refusal::Machine(format!("this machine cannot run {path}\n  {}", lines.join("\n  "))))

@@ -217,7 +217,7 @@ pub fn fault_tables(
 
 /// The colour for a failure. Only a bug in the program is red.
 pub fn blame_tone(blame: Blame) -> Tone {
-    if blame == Blame::Program { Tone::Bad } else { Tone::Doubtful }
+    if blame.is_bug() { Tone::Bad } else { Tone::Doubtful }
 }
 
 /// The colour for an exit.

@@ -32,6 +32,8 @@ pub struct Retry {
     pub has_passed: bool,
     /// Whether it ended before its budget was spent, or gave up a run. Then the failure may still be there.
     pub is_incomplete: bool,
+    /// Whether that is because the work now comes after the faults.
+    misses_work: bool,
 }
 
 impl Retry {
@@ -58,7 +60,11 @@ impl Retry {
             Some((near, verdict))
         };
         let (least, most) = Effort::of(scenario).nearby_runs.clone().into_inner();
-        let mut retry = Retry { runs: survey.as_ref().map_or(0, |it| it.runs), ..Retry::default() };
+        let (points, misses_work) =
+            survey.as_ref().map_or_default(|it| (it.points.len() as u16, it.points.misses_work));
+        let (least, most) = (least.max(2 * points), most.max(2 * points));
+        let runs = survey.as_ref().map_or(0, |it| it.runs);
+        let mut retry = Retry { runs, misses_work, ..Retry::default() };
         let (mut tried, mut events) = (0, 0);
         parallel::in_order(threads, (0..most).take_while(|_| !stop.load(Relaxed)), run, |result| {
             tried += 1;
@@ -71,7 +77,7 @@ impl Retry {
             }
             retry.failure.is_none() && (tried < least || events < EVENTS_MAX)
         });
-        retry.is_incomplete |= stop.load(Relaxed);
+        retry.is_incomplete |= stop.load(Relaxed) || (misses_work && retry.failure.is_none());
         retry
     }
 
@@ -93,6 +99,10 @@ impl Retry {
         let runs = counted(self.runs, "run");
         if self.failure.is_some() {
             format!("it still fails the same way: the saved run passes, but {runs} with other timing found it again")
+        } else if self.misses_work {
+            "the saved run passes, but no fault has met the work on its step, which now comes later or elsewhere: raise \
+             `limits.safety` in the scenario, or sweep it"
+                .to_owned()
         } else if self.is_incomplete {
             format!("the saved run passes, but {runs} with other timing were too few to tell whether the bug is gone")
         } else {

@@ -34,6 +34,10 @@ pub struct Application {
     pub timeout: Duration,
     /// Whether a successful step is a promise that an oracle of the scenario can test.
     pub acknowledges: bool,
+    /// The statuses with which a server refuses a step that it has accepted before; `None` unless the scenario says.
+    pub already_accepted: Option<Vec<String>>,
+    /// Whether any role of the scenario has a `step`, whose ids its messages may carry.
+    pub is_beside_steps: bool,
     /// Whether any role of the scenario has a test template, so that its programs may expect to run in Antithesis.
     pub is_beside_test_template: bool,
     /// Whether `localhost` leads only to the node itself, and no other node's leads there.

@@ -3,7 +3,7 @@
 /// The kind of the fact with which a node says that others may start.
 pub const HEALTHY: &str = "system.healthy";
 
-/// The keys `depends_on`, `health` and `once`.
+/// The keys `depends_on`, `health`, `once`, `before_start` and `restart`.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct Start {
@@ -13,6 +13,10 @@ pub struct Start {
     pub health: Option<String>,
     /// Whether its program runs only in the set-up, and to its end.
     pub is_once: bool,
+    /// A shell command that runs before each start of its program.
+    pub before_start: Option<String>,
+    /// Whether a server is also restarted after exit code 0.
+    pub always_restarts: bool,
     /// Whether this is the set-up, whose disks all seeds begin with.
     pub is_set_up: bool,
 }

@@ -1,9 +1,12 @@
 //! Tells the run who listens where, who calls whom, and who hands the id of a step to whom.
 
 use super::Context;
-use crate::linux::{Flow, SocketEvent};
+use crate::linux::{Flow, SocketEvent, SocketId};
 use contract::machine::Claim;
-use scenario::{Contact, Handover, Report};
+use scenario::application_readers::wire::confirmation::Language;
+use scenario::{Contact, DiskUse, Handover, Report};
+use std::collections::BTreeMap;
+use std::net::SocketAddr;
 
 pub(super) fn note_socket(cx: &mut Context<'_>, event: &SocketEvent) {
     let is_executable = cx.setup.capabilities.has_loader;
@@ -21,9 +24,46 @@ pub(super) fn note_socket(cx: &mut Context<'_>, event: &SocketEvent) {
     cx.report(Report::Contact(contact));
 }
 
-pub(super) fn note_sent(cx: &mut Context<'_>, flow: Flow, bytes: &[u8]) {
-    if flow.peer != cx.setup.me && cx.application().acknowledges {
-        let handover = Handover { to: flow.peer, at: cx.linux.outside().true_time(), is_request: flow.is_outgoing };
-        cx.report(Report::Sent(bytes, handover));
+/// Tells the run what a node sends and stores, so that it can follow the ids of steps.
+#[derive(Default)]
+pub(super) struct Handovers {
+    /// What the node speaks on each connection that it has opened.
+    languages: BTreeMap<SocketId, Language>,
+}
+
+impl Handovers {
+    pub fn note_socket(&mut self, cx: &mut Context<'_>, event: &SocketEvent) {
+        match *event {
+            SocketEvent::Connecting(flow) if has_ids(cx) => cx.report(Report::Connects(canonical(flow.ends.0))),
+            SocketEvent::Closed { socket, .. } => _ = self.languages.remove(&socket),
+            _ => {}
+        }
     }
+
+    pub fn note_sent(&mut self, cx: &mut Context<'_>, flow: Flow, bytes: &[u8]) {
+        if flow.peer == cx.setup.me || !has_ids(cx) {
+            return;
+        }
+        let language = || *self.languages.entry(flow.socket).or_insert_with(|| Language::of(bytes));
+        let caller = canonical(if flow.is_outgoing { flow.ends.0 } else { flow.ends.1 });
+        let handover = Handover { to: flow.peer, caller, request: flow.is_outgoing.then(language) };
+        let at = cx.linux.outside().true_time();
+        cx.report(Report::Sent(at, bytes, handover));
+    }
+}
+
+pub(super) fn note_disk(cx: &mut Context<'_>, deed: DiskUse) {
+    if has_ids(cx) && !cx.linux.process().is_auxiliary {
+        let at = cx.linux.outside().true_time();
+        cx.report(Report::UsesDisk(at, deed));
+    }
+}
+
+fn has_ids(cx: &Context<'_>) -> bool {
+    cx.setup.application().is_some_and(|it| it.is_beside_steps || it.acknowledges)
+}
+
+/// The two ends may know an address in different forms.
+fn canonical(address: SocketAddr) -> SocketAddr {
+    SocketAddr::new(address.ip().to_canonical(), address.port())
 }

@@ -2,7 +2,8 @@
 
 use super::blame::{fail, fail_here, here};
 use super::excuses::{Excuses, Failing};
-use super::{Context, health, missing_programs, quotes};
+use super::jobs::Jobs;
+use super::{Context, health, missing_programs, panics, quotes};
 use crate::abi::HEAP_BYTES;
 use crate::linux::{End, Exit, Problem, stacks};
 use contract::plan::RoleKind;
@@ -26,6 +27,9 @@ pub(super) fn succeed(cx: &mut Context<'_>, has_unfinished_child: bool) {
     let setup = cx.setup;
     match setup.kind {
         RoleKind::Workload if has_unfinished_child => cx.report(Report::UnfinishedChild),
+        RoleKind::System if setup.always_restarts() => {
+            return cx.linux.end(End::Failed(Halt::new("exit code 0").caused_by(HaltCause::CleanExit)));
+        }
         // Nothing restarts such a server, which is right for a migration and a surprise for a worker.
         RoleKind::System if setup.capabilities.has_loader && !cx.linux.is_terminating() => {
             cx.report(Report::CleanExit { node: &setup.name });
@@ -38,7 +42,7 @@ pub(super) fn succeed(cx: &mut Context<'_>, has_unfinished_child: bool) {
 }
 
 impl Endings {
-    pub fn decide(&mut self, cx: &mut Context<'_>, excuses: &mut Excuses, problem: Problem) {
+    pub fn decide(&mut self, cx: &mut Context<'_>, excuses: &mut Excuses, jobs: &Jobs, problem: Problem) {
         let (linux, setup) = (&mut cx.linux, cx.setup);
         match problem {
             Problem::Unsupported(text) => fail_here(linux, setup, Blame::Simulator, text),
@@ -65,7 +69,7 @@ impl Endings {
                 let caught = with_output(cx, "a panic went to the program's own hook".to_owned());
                 fail(&mut cx.linux, Blame::Program, caught);
             }
-            Problem::Abort { process } => abort(cx, excuses, process),
+            Problem::Abort { process } => abort(cx, excuses, jobs, process),
             Problem::Crash { process, signal, cause } => {
                 let (thread, lines) = (linux.thread_name(), linux.own_lines());
                 let stack = if lines.is_empty() { "a library".to_owned() } else { stacks::call_chain(&lines) };
@@ -133,9 +137,9 @@ impl Endings {
     }
 }
 
-fn abort(cx: &mut Context<'_>, excuses: &mut Excuses, process: u32) {
+fn abort(cx: &mut Context<'_>, excuses: &mut Excuses, jobs: &Jobs, process: u32) {
     // PostgreSQL, for one, aborts on purpose if it cannot write its log, and then recovers.
-    if cx.setup.capabilities.delivers_faults && excuses.excuse(cx, Failing::Abort) {
+    if cx.setup.capabilities.delivers_faults && panics::is_excused(cx, excuses, jobs, Failing::Abort) {
         return cx.linux.end_process(process, Exit::Signal(libc::SIGABRT));
     }
     let mut caught = with_error(cx, with_output(cx, "the program aborted".to_owned()));

@@ -41,7 +41,7 @@ pub(super) fn with_sdk_variables(setup: &Setup, mut command: Command) -> Command
     if lacks(&command, SDK_VARIABLE) {
         command.env.extend(CString::new([SDK_VARIABLE, Dialect::Antithesis.device()].concat()));
     }
-    if setup.application().is_some_and(|it| it.is_beside_test_template) && lacks(&command, FOLDER_VARIABLE) {
+    if setup.application().is_some() && lacks(&command, FOLDER_VARIABLE) {
         command.env.extend(CString::new(format!("{FOLDER_VARIABLE}/{SHARED_MEMORY}")));
     }
     command

@@ -3,13 +3,15 @@
 //! A node has one job at a time. Its processes are unrelated to the node's own program, and end with its shell.
 //! A server that takes steps keeps a bookmark, so that it goes on with the same step after a crash.
 
+use super::attempt::Attempt;
 use super::health::{self, Checks};
-use super::replies::{Refusal, Replies};
+use super::repeats::Attempts;
+use super::replies::Refusal;
 use super::steps::Drawn;
 use super::test_template::Scripts;
 use super::{Context, facts, missing_programs, quotes};
-use crate::linux::{End, Exit, Flow, Handle, Transfer};
-use crate::setup::Command;
+use crate::linux::{End, Exit, Flow, IoError, SocketEvent, Transfer};
+use crate::setup::{Author, Command};
 use contract::history::{COMPLETE, INVOKE, Outcome};
 use contract::plan::RoleKind;
 use contract::program::{FIRST_STEP_ID, Main};
@@ -17,7 +19,7 @@ use contract::time::nanos;
 use contract::{Duration, Fact, Time, Value};
 use scenario::application_readers::traceback::{error_lines, error_shape};
 use scenario::template::fill_step;
-use scenario::{CHECKED, Report};
+use scenario::{CHECKED, Failure, Report};
 use std::collections::BTreeMap;
 
 /// Most servers listen after this time, so that the first attempt is not wasted.
@@ -28,6 +30,8 @@ const PAUSES: [u64; 4] = [1, 50, 150, 300];
 const STEP_WAITS: [u64; 5] = [100, 200, 500, 1_000, 2_000];
 /// During a long outage, the wait is this part of the time for which the steps have failed, because attempts are costly.
 const BACKOFF_PART: u32 = 3;
+/// A limit on the rate may count refused requests too, so the waits after this status double up to this time.
+const THROTTLED: (&str, Duration) = ("429", Duration::from_secs(128));
 
 #[derive(Default)]
 pub(super) struct Jobs {
@@ -38,6 +42,10 @@ pub(super) struct Jobs {
     failing_since: Option<Time>,
     /// Whether the next attempt waits longer than usual, for the end of a long outage.
     is_backing_off: bool,
+    /// What the run must say if the next step succeeds, because that has replaced one that could not be repeated.
+    doubt: Option<String>,
+    /// When the running attempt is killed.
+    deadline: Time,
     /// The scripts of a test template run beside each other, and so are no part of `phase`.
     scripts: Option<Box<Scripts>>,
 }
@@ -53,20 +61,9 @@ enum Phase {
 }
 
 enum Job {
-    Step { id: u64, command: String, failures: usize },
+    Step { id: u64, command: String, attempts: Attempts },
     FinalCheck,
     Health(Checks),
-}
-
-struct Attempt {
-    shell: u32,
-    deadline: Time,
-    exit: Option<Exit>,
-    stdout: Handle,
-    /// What the job has written to its standard output, and to both streams.
-    printed: Vec<u8>,
-    log: Vec<u8>,
-    replies: Replies,
 }
 
 impl Jobs {
@@ -83,7 +80,8 @@ impl Jobs {
         match self.phase {
             Phase::Idle => self.scripts.as_ref()?.due(),
             Phase::Running(_, Attempt { exit: Some(_), .. }) => Some(Time::ZERO),
-            Phase::Pause(at) | Phase::Waiting(_, at) | Phase::Running(_, Attempt { deadline: at, .. }) => Some(at),
+            Phase::Running(..) => Some(self.deadline),
+            Phase::Pause(at) | Phase::Waiting(_, at) => Some(at),
         }
     }
 
@@ -92,27 +90,35 @@ impl Jobs {
         matches!(&self.phase, Phase::Running(_, attempt) if flow.is_outgoing && attempt.replies.follows(flow.ends))
     }
 
-    /// Keeps the output of a final check or a script, and what an attempt says over TCP.
+    /// Keeps the output of an attempt or a script, and what an attempt says over TCP.
     pub fn note_transfer(&mut self, cx: &Context<'_>, transfer: Transfer<'_>) {
         let process = cx.linux.process();
         if let (Some(scripts), Transfer::Output { bytes, .. }) = (&mut self.scripts, transfer) {
             scripts.capture(process.session, bytes, &cx.setup.mask);
         }
-        let Phase::Running(job, attempt) = &mut self.phase else { return };
-        match transfer {
-            Transfer::Output { handle, bytes } if process.is_auxiliary && matches!(job, Job::FinalCheck) => {
-                attempt.log.extend(bytes);
-                if handle == attempt.stdout {
-                    attempt.printed.extend(bytes);
-                }
-            }
-            Transfer::Sent { flow, bytes } if process.is_auxiliary => {
-                attempt.replies.add_sent(flow.ends, bytes);
-                attempt.replies.has_remote_peer |= flow.peer != cx.setup.me;
-            }
-            Transfer::Received { flow, bytes } if flow.is_outgoing => attempt.replies.add_received(flow.ends, bytes),
-            _ => {}
+        if let Phase::Running(job, attempt) = &mut self.phase {
+            attempt.note_transfer(cx, transfer, !matches!(job, Job::Health(_)));
         }
+    }
+
+    pub fn note_socket(&mut self, cx: &Context<'_>, event: &SocketEvent) {
+        if let Phase::Running(_, attempt) = &mut self.phase {
+            attempt.note_socket(cx, event);
+        }
+    }
+
+    pub fn note_error(&mut self, cx: &Context<'_>, error: IoError) {
+        if let Phase::Running(_, attempt) = &mut self.phase
+            && cx.linux.process().is_auxiliary
+        {
+            attempt.note_error(error);
+        }
+    }
+
+    /// The running attempt at a step, and whether an earlier one may have taken effect.
+    pub fn attempt_at_step(&self) -> Option<(&Attempt, bool)> {
+        let Phase::Running(Job::Step { attempts, .. }, attempt) = &self.phase else { return None };
+        Some((attempt, attempts.is_repeated))
     }
 
     pub fn note_exit(&mut self, process: u32, exit: Exit) {
@@ -183,9 +189,13 @@ impl Jobs {
             {
                 Phase::Idle
             }
-            Phase::Running(step, _) => Phase::Waiting(step, cx.now() + FIRST_PAUSE),
+            Phase::Running(Job::Step { id, command, attempts }, _) => {
+                Phase::Waiting(Job::Step { id, command, attempts: attempts.cut_off() }, cx.now() + FIRST_PAUSE)
+            }
+            Phase::Running(check, _) => Phase::Waiting(check, cx.now() + FIRST_PAUSE),
             phase => phase,
         };
+        cx.steps.is_attempting = false;
         // That ends all processes of a container.
         if let Some(scripts) = self.scripts.take().filter(|_| has_succeeded) {
             self.scripts = Some(scripts.interrupt(cx));
@@ -214,9 +224,13 @@ impl Jobs {
     }
 
     /// The wait after this many earlier failures.
-    fn back_off(&mut self, cx: &mut Context<'_>, failures: usize) -> Duration {
+    fn back_off(&mut self, cx: &mut Context<'_>, failures: usize, refusal: Option<&Refusal>) -> Duration {
         let (now, usual) = (cx.now(), wait_after(failures));
-        let grown = now.since(*self.failing_since.get_or_insert(now)) / BACKOFF_PART;
+        let failing = now.since(*self.failing_since.get_or_insert(now));
+        if is_throttled(refusal) {
+            return failing.clamp(usual, THROTTLED.1);
+        }
+        let grown = failing / BACKOFF_PART;
         let left = Duration::from_nanos(cx.linux.outside().ask_machine(|machine| nanos(machine.outage_left())));
         self.is_backing_off = grown.min(left) > usual;
         grown.min(left).max(usual)
@@ -231,7 +245,7 @@ impl Jobs {
         let draws = cx.setup.draws().map(|(name, _)| name.clone()).zip(numbers.iter().copied()).collect();
         cx.print(format!("stormproof: step {id} will be retried: its node has restarted\n").as_bytes());
         invoke_step(cx, id);
-        let job = Job::Step { id, command: step_command(cx, id, draws), failures: 0 };
+        let job = Job::Step { id, command: step_command(cx, id, draws), attempts: Attempts::default().cut_off() };
         self.phase = Phase::Waiting(job, cx.now() + FIRST_PAUSE);
     }
 
@@ -268,16 +282,16 @@ impl Jobs {
                 return None;
             }
         };
-        let command = cx.setup.shell_command(text).expect("the scenario's reader has checked the command");
-        let (shell, stdout) = cx.spawn_job();
-        let deadline = cx.now() + cx.application().timeout;
-        let (printed, log, replies) = Default::default();
-        self.phase = Phase::Running(job, Attempt { shell, deadline, exit: None, stdout, printed, log, replies });
+        let author = if matches!(job, Job::Health(_)) { Author::System } else { Author::Test };
+        let command = cx.setup.shell_command(text, author).expect("the scenario's reader has checked the command");
+        cx.steps.is_attempting = matches!(job, Job::Step { .. });
+        (self.phase, self.deadline) = (Phase::Running(job, Attempt::begin(cx)), cx.now() + cx.application().timeout);
         Some(command)
     }
 
     fn end_attempt(&mut self, cx: &mut Context<'_>, job: Job, attempt: &Attempt) {
         cx.linux.kill(|process| process.is_auxiliary);
+        cx.steps.is_attempting = false;
         if cx.output.is_in_line() {
             cx.print(b"\n");
         }
@@ -290,23 +304,40 @@ impl Jobs {
         match (job, failure) {
             (Job::FinalCheck, failure) => {
                 // A check may well expect a rejection, but it has learnt nothing from a server that is unavailable.
-                let outage =
-                    || attempt.replies.refusal(&cx.setup.mask).filter(|it| it.is_outage).map(|it| it.to_string());
+                let outage = || attempt.refusal(cx).filter(|it| it.is_outage).map(|it| it.to_string());
                 let failure = failure.or_else(outage);
                 report_final_check(cx, attempt, failure);
             }
             (Job::Health(checks), failure) => self.end_health_check(cx, checks, failure.is_none()),
-            (Job::Step { id, command, .. }, None) => {
-                let refusal =
-                    attempt.replies.refusal(&cx.setup.mask).or_else(|| attempt.replies.hidden_refusal(&command));
-                self.complete_step(cx, id, refusal.as_ref());
-            }
-            (Job::Step { id, command, failures }, Some(status)) => {
+            (Job::Step { id, command, attempts }, failure) => {
+                let accepted = cx.application().already_accepted.as_deref().unwrap_or_default();
+                let failure = failure.filter(|_| !attempt.replies.is_already_accepted(accepted));
+                let refusal = attempt.refusal(cx);
+                cx.report(Report::Attempted { is_throttled: is_throttled(refusal.as_ref()) });
+                let Some(status) = failure else {
+                    let refusal = refusal.or_else(|| attempt.replies.hidden_refusal(&command, cx.setup.me));
+                    return self.complete_step(cx, id, refusal.as_ref());
+                };
+                let is_cut_off = attempt.exit.is_none() || attempt.has_met_outage(cx);
+                let (failures, attempts) = (attempts.failures, attempts.count(cx, attempt, is_cut_off));
+                if let Some(doubt) = attempts.doubt(cx, attempt) {
+                    return self.replace_step(cx, id, doubt);
+                } else if !is_cut_off && !attempts.is_repeated {
+                    list_failure(cx, attempt, &status);
+                }
                 cx.print(format!("stormproof: step {id} will be retried: {status}\n").as_bytes());
-                let at = cx.now() + self.back_off(cx, failures);
-                self.phase = Phase::Waiting(Job::Step { id, command, failures: failures + 1 }, at);
+                let at = cx.now() + self.back_off(cx, failures, refusal.as_ref());
+                self.phase = Phase::Waiting(Job::Step { id, command, attempts }, at);
             }
         }
+    }
+
+    fn replace_step(&mut self, cx: &mut Context<'_>, id: u64, doubt: String) {
+        (self.doubt, cx.steps.replaced) = (Some(doubt), cx.steps.replaced + 1);
+        keep_place(cx, &[]);
+        cx.print(format!("stormproof: step {id} is given up: it may have taken effect before\n").as_bytes());
+        end_step(cx, id, Outcome::Unknown);
+        self.schedule_step(cx, Duration::ZERO);
     }
 
     /// A refused step may have taken effect, and its command would not send it again. So it is not retried.
@@ -320,16 +351,17 @@ impl Jobs {
             cx.mark(Fact::new("delivery.acked").with("message", id.to_string()));
         }
         cx.report(Report::StepEnded { refusal: refusal.map(Refusal::to_string) });
-        let outcome = if refusal.is_some() { Outcome::Unknown } else { Outcome::Ok };
-        let completed = Fact::new(COMPLETE).with("id", id).with("outcome", outcome.word());
-        cx.mark(completed.with("output", Value::List(Vec::new())));
+        end_step(cx, id, if refusal.is_some() { Outcome::Unknown } else { Outcome::Ok });
         let mut pause = nth_wait(&PAUSES, cx.linux.entropy().below(PAUSES.len()));
         // A new step takes its place, so that a server that never comes back stalls the run.
         if is_outage {
-            pause = self.back_off(cx, self.outages);
+            pause = self.back_off(cx, self.outages, refusal);
             self.outages += 1;
         } else {
             (self.outages, self.failing_since) = (0, None);
+            if let Some(doubt) = self.doubt.take() {
+                cx.report(Report::Doubt(doubt));
+            }
             // Extra steps come in a burst.
             pause = if cx.steps.beyond_share().is_some() { Duration::ZERO } else { pause };
         }
@@ -354,7 +386,7 @@ fn begin_step_job(cx: &mut Context<'_>) -> Job {
     cx.linux.outside().describe_step(step, &Vec::from_iter(shown.split_whitespace()).join(" "));
     invoke_step(cx, id);
     cx.mark(Fact::new("delivery.sent").with("message", id.to_string()));
-    Job::Step { id, command, failures: 0 }
+    Job::Step { id, command, attempts: Attempts::default() }
 }
 
 fn step_command(cx: &Context<'_>, id: u64, mut draws: BTreeMap<String, u64>) -> String {
@@ -365,6 +397,22 @@ fn step_command(cx: &Context<'_>, id: u64, mut draws: BTreeMap<String, u64>) -> 
 
 fn invoke_step(cx: &mut Context<'_>, id: u64) {
     cx.mark(Fact::new(INVOKE).with("id", id).with("action", "step").with("input", id));
+}
+
+fn end_step(cx: &mut Context<'_>, id: u64, outcome: Outcome) {
+    let completed = Fact::new(COMPLETE).with("id", id).with("outcome", outcome.word());
+    cx.mark(completed.with("output", Value::List(Vec::new())));
+}
+
+fn is_throttled(refusal: Option<&Refusal>) -> bool {
+    refusal.is_some_and(|it| it.status.as_deref() == Some(THROTTLED.0))
+}
+
+/// A retry must not hide a failure for which no outage accounts.
+fn list_failure(cx: &mut Context<'_>, attempt: &Attempt, status: &str) {
+    let reasons = error_lines(&quotes::masked(&cx.setup.mask, &attempt.log));
+    let failure = Failure { status: format!("a step has failed with {status}"), reasons, cause: None };
+    cx.report(Report::StepFailed { role: cx.setup.role, failure });
 }
 
 fn report_final_check(cx: &mut Context<'_>, attempt: &Attempt, failure: Option<String>) {
@@ -379,7 +427,7 @@ fn report_final_check(cx: &mut Context<'_>, attempt: &Attempt, failure: Option<S
         let lines = printed.trim_prefix('\u{feff}').lines().map(str::trim);
         let lines = lines.filter(|line| !line.is_empty() && !facts::is_sdk_greeting(line));
         let fact = Fact::new(CHECKED).with("lines", Value::List(lines.map(Value::from).collect()));
-        if attempt.replies.has_remote_peer { fact.with("remote", true) } else { fact }
+        if attempt.replies.peers().any(|peer| peer != cx.setup.me) { fact.with("remote", true) } else { fact }
     };
     cx.mark(fact);
 }

@@ -1,6 +1,7 @@
 //! Follows what each process of an executable prints, line by line, and its standard error wherever that leads.
 
 use super::excuses::Excuses;
+use super::jobs::Jobs;
 use super::{Context, missing_programs, panics};
 use crate::linux::Exit;
 use scenario::Head;
@@ -24,7 +25,7 @@ struct Printed {
 
 impl Lines {
     /// Examines each line that the current process completes.
-    pub fn hear(&mut self, cx: &mut Context<'_>, excuses: &mut Excuses, bytes: &[u8], is_discarded: bool) {
+    pub fn hear(&mut self, cx: &mut Context<'_>, excuses: &mut Excuses, jobs: &Jobs, bytes: &[u8], is_discarded: bool) {
         if !cx.setup.capabilities.has_loader {
             return;
         }
@@ -38,7 +39,7 @@ impl Lines {
                 missing_programs::examine_line(cx, &line, is_discarded);
                 printed.latest.drain(..printed.latest.len().saturating_sub(LINES_KEPT - 1));
                 printed.latest.push(line);
-                panics::examine(cx, excuses, &printed.latest);
+                panics::examine(cx, excuses, jobs, &printed.latest);
             }
         }
     }

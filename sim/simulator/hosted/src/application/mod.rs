@@ -5,13 +5,14 @@
 //!
 //! | question | answer in |
 //! |---|---|
-//! | Which command runs next, and has it succeeded? | `jobs`, with `health`, `replies` and `test_template` |
+//! | Which command runs next, and has it succeeded? | `jobs`, with `attempt`, `repeats`, `health`, `replies` and `test_template` |
 //! | Which step comes next, and what does it draw? | `steps` and `step_mix` |
 //! | Has a part of a shell command failed? | `shell` and `missing_programs` |
 //! | What has a program printed or reported? | `output`, `lines`, `facts` and `quotes` |
 //! | Does this end the run, and who is to blame? | `endings`, `panics` and `blame`; `excuses` has the exceptions |
 //! | Who talks to whom? | `contacts`; `service` answers in place of a program |
 
+mod attempt;
 mod blame;
 mod contacts;
 mod endings;
@@ -24,6 +25,7 @@ mod missing_programs;
 mod output;
 mod panics;
 mod quotes;
+mod repeats;
 mod replies;
 mod service;
 pub mod shell;
@@ -39,7 +41,7 @@ use crate::setup::{Command, Setup};
 use contract::machine::{Conditions, Notice};
 use contract::program::Application;
 use contract::{Fact, Time};
-use scenario::{Report, Unsimulated};
+use scenario::{DiskUse, Report, Unsimulated};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
@@ -51,6 +53,7 @@ pub(crate) struct Harness {
     lines: lines::Lines,
     excuses: excuses::Excuses,
     endings: endings::Endings,
+    handovers: contacts::Handovers,
     /// `None` unless the node is an outside service.
     service: Option<Box<service::OutsideService>>,
     /// The shell that ends with each of these processes, because a part of its command has failed there.
@@ -86,6 +89,7 @@ impl Harness {
             lines: lines::Lines::default(),
             excuses: excuses::Excuses::default(),
             endings: endings::Endings::default(),
+            handovers: contacts::Handovers::default(),
             service: service::OutsideService::of(setup),
             failed_shells: BTreeMap::new(),
             narrated_gaps: BTreeSet::new(),
@@ -115,9 +119,16 @@ impl Observer for Harness {
                 self.jobs.note_end_of_program(cx);
                 self.endings.fail_client(cx);
             }
-            Observation::Problem(problem) => self.endings.decide(cx, &mut self.excuses, problem),
-            Observation::Error(error) => self.excuses.note_error(cx, error),
-            Observation::Synced => self.excuses.note_sync(cx),
+            Observation::Problem(problem) => self.endings.decide(cx, &mut self.excuses, &self.jobs, problem),
+            Observation::Error(error) => {
+                self.jobs.note_error(cx, error);
+                self.excuses.note_error(cx, error);
+            }
+            Observation::Wrote => contacts::note_disk(cx, DiskUse::Write),
+            Observation::Synced => {
+                self.excuses.note_sync(cx);
+                contacts::note_disk(cx, DiskUse::Sync);
+            }
             Observation::Socket(SocketEvent::Served { connection, is_closed }) => {
                 if let Some(service) = &mut self.service {
                     service.finish_turn(cx, connection, is_closed);
@@ -125,16 +136,13 @@ impl Observer for Harness {
             }
             Observation::Socket(event) => {
                 self.excuses.note_socket(cx, &event);
+                self.jobs.note_socket(cx, &event);
+                self.handovers.note_socket(cx, &event);
                 contacts::note_socket(cx, &event);
             }
             Observation::FactsClosed { handle, dialect } => self.facts.close(cx, handle, dialect),
             Observation::Gap { program, what, answer } => {
-                let difference = Unsimulated::new(&program, &what, &answer);
-                // A program may repeat the call for each request, which would crowd out the rest of a story.
-                if self.narrated_gaps.insert(difference.summary()) {
-                    cx.linux.outside().narrate(format_args!("not simulated: {}", difference.summary()));
-                }
-                cx.report(Report::Unsimulated(difference));
+                note_gap(cx, &mut self.narrated_gaps, Unsimulated::new(&program, &what, &answer))
             }
             Observation::Notice(Notice::FinalCheck) => match &self.service {
                 Some(service) => service.report_requests(cx),
@@ -156,13 +164,13 @@ impl Observer for Harness {
         match transfer {
             Transfer::Output { bytes, .. } => {
                 cx.print(bytes);
-                self.lines.hear(cx, &mut self.excuses, bytes, false);
+                self.lines.hear(cx, &mut self.excuses, &self.jobs, bytes, false);
             }
             Transfer::ErrorStream { bytes, is_discarded } => {
-                self.lines.hear(cx, &mut self.excuses, bytes, is_discarded);
+                self.lines.hear(cx, &mut self.excuses, &self.jobs, bytes, is_discarded);
             }
             Transfer::Facts { handle, dialect, bytes } => self.facts.write(cx, handle, dialect, bytes),
-            Transfer::Sent { flow, bytes } => contacts::note_sent(cx, flow, bytes),
+            Transfer::Sent { flow, bytes } => self.handovers.note_sent(cx, flow, bytes),
             Transfer::Received { .. } | Transfer::SentLocally | Transfer::ReceivedLocally => {}
         }
     }
@@ -217,6 +225,14 @@ impl Observer for Harness {
         self.failed_shells.extend(is_from_guard.then_some((linux.process().id, to)));
         is_from_guard
     }
+}
+
+fn note_gap(cx: &mut Context<'_>, narrated: &mut BTreeSet<String>, difference: Unsimulated) {
+    // A program may repeat the call for each request, which would crowd out the rest of a story.
+    if narrated.insert(difference.summary()) {
+        cx.linux.outside().narrate(format_args!("not simulated: {}", difference.summary()));
+    }
+    cx.report(Report::Unsimulated(difference));
 }
 
 impl Common {

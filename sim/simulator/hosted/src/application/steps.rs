@@ -38,6 +38,8 @@ pub(super) struct Steps {
     pub begun: u64,
     /// This many of them do not count, because a server was unavailable.
     pub replaced: u64,
+    /// Whether the command `step` is running.
+    pub is_attempting: bool,
     /// A step from `/dev/steps` and the process that took it, until its first fact says what it does.
     undescribed: Option<(u64, u32)>,
     /// Random bits that follow from the latest step alone.
@@ -46,7 +48,8 @@ pub(super) struct Steps {
 
 impl Steps {
     pub fn new(setup: Arc<Setup>, conditions: Conditions, random: Random) -> Steps {
-        Steps { setup, mix: StepMix::new(conditions, random), begun: 0, replaced: 0, undescribed: None, label: None }
+        let mix = StepMix::new(conditions, random);
+        Steps { setup, mix, begun: 0, replaced: 0, is_attempting: false, undescribed: None, label: None }
     }
 
     /// The step that the next fact describes.

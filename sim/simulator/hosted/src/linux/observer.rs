@@ -68,7 +68,9 @@ pub(crate) enum Observation {
     Problem(Problem),
     /// The running thread has got an error that may come from a fault.
     Error(IoError),
-    /// The current process has synced a file.
+    /// The current process has written to a file of the disk.
+    Wrote,
+    /// It has synced a file, or all of them.
     Synced,
     Socket(SocketEvent),
     /// The last descriptor of a device for facts has been closed.

@@ -53,7 +53,12 @@ impl World {
     /// The nanoseconds until the end of the outages that are at least as long as a long fault.
     pub(crate) fn long_outage_left(&self) -> u64 {
         let long = self.work.outages.latest.values().filter(|it| it.outage() >= nanos(LONG.least));
-        long.map(|it| it.time.end.saturating_sub(self.now)).max().unwrap_or(0)
+        long.map(|it| it.time.end).fold(self.work.outages.slow_retries_until, u64::max).saturating_sub(self.now)
+    }
+
+    /// Lets failed steps and failed servers wait ever longer until then, which makes a long wait cheap.
+    pub fn slow_retries_until(&mut self, until: Time) {
+        self.work.outages.slow_retries_until = until.0;
     }
 
     /// Until when at least some fault is in force; `None` if none is.

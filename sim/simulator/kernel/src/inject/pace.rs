@@ -51,7 +51,10 @@ impl World {
             } else if self.faults.is_active() {
                 self.work.undisturbed.extend(fact.number("id"));
             }
-            self.keep_pace(at.max(self.now), fact.number("id"));
+            // Otherwise each crash that cuts a step off would bring on the next one.
+            if !self.is_resumed(process, fact.number("id")) {
+                self.keep_pace(at.max(self.now), fact.number("id"));
+            }
             self.follow_own_step(process);
         } else if fact.kind == WORKING {
             self.keep_pace(at.max(self.now), None);
@@ -124,6 +127,12 @@ impl World {
                 self.schedule_occurrence(slot, due);
             }
         }
+    }
+
+    /// Whether a node that takes steps itself begins the same one again.
+    fn is_resumed(&mut self, process: ProcessId, id: Option<u64>) -> bool {
+        let own = id.filter(|_| !self.work.bookmarks.latest(process).is_empty());
+        own.is_some_and(|id| self.work.own_steps.insert(process, id) == Some(id))
     }
 
     /// Draws how many operations the slot's next occurrence waits for after `from`, if it keeps pace with them.

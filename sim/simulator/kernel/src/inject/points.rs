@@ -25,6 +25,11 @@ impl World {
         self.work.points.as_ref()?.held.get(&(decision.slot, decision.key)).copied()
     }
 
+    /// Each slot and number with which a fault could have come at a point since [`World::list_effects`], oldest first.
+    pub fn offered_points(&self) -> &[(usize, u32)] {
+        self.work.points.as_ref().map_or(&[], |points| &points.offers)
+    }
+
     /// Begins to follow the targets of a slot.
     pub(super) fn watch_points(&mut self, slot: usize) {
         let points = self.work.points.get_or_insert_with(|| Box::new(Points::new(self.conditions.seed)));
@@ -152,6 +157,9 @@ impl World {
         let is_open = points.choice.see(at);
         if !is_open || points.pending.is_some() || self.now <= points.rests_until || is_resting {
             return None;
+        }
+        if self.effects.is_some() {
+            points.offers.extend(slots.iter().map(|slot| (*slot, at.occurrence())));
         }
         let is_chosen = |slot: &usize| {
             let spec = &self.slots[*slot];

@@ -136,6 +136,13 @@ impl World {
         }
     }
 
+    /// Kills a process of a healed world, and starts it again at once.
+    pub fn restart(&mut self, process: ProcessId) {
+        if self.processes[process].is_up() {
+            self.end(process, KILLED, 0);
+        }
+    }
+
     /// Notes how long a fault keeps a process down, so that a shorter power loss does not restart it early.
     fn keep_down(&mut self, victim: ProcessId, lasts: u64) {
         let until = &mut self.lifecycles[victim].down_until;
@@ -214,7 +221,10 @@ impl World {
         if let Some(tmpfs) = &mut self.nodes[state.node].tmpfs {
             tmpfs.files.cut(victim, now);
         }
-        self.facts.cut(victim, now);
+        if self.facts.cut(victim, now) {
+            // It was about to exit by itself and counts as down already, so nothing else would report its end.
+            self.add_fact(victim, now, self.trace.events(), Fact::new("system.exit").with("reason", "power"));
+        }
         self.work.bookmarks.cut(victim, now);
         self.queue.revise(|_, event| match event {
             Event::Message(message) if message.from == victim && message.sent > now => Revision::Drop,

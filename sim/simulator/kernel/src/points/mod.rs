@@ -39,6 +39,8 @@ pub(crate) struct Points {
     pub awaited: Option<AwaitedPoint>,
     /// The id of the step that the victim of each crash held, by the slot and the key of its decision.
     pub held: BTreeMap<(u32, u64), u64>,
+    /// While effects are listed: the number of a fault at each point and step so far, by the slots that could have it.
+    pub offers: Vec<(usize, u32)>,
     /// No crash comes up to this time, because the faults were held or the previous victim was down.
     pub rests_until: u64,
 }
@@ -85,8 +87,8 @@ pub(crate) struct Steps {
 
 impl Points {
     pub fn new(seed: u64) -> Points {
-        let (steps, trails, held) = Default::default();
-        Points { steps, trails, held, choice: Choice::new(seed), pending: None, awaited: None, rests_until: 0 }
+        let (steps, trails, held, offers) = Default::default();
+        Points { steps, trails, held, offers, choice: Choice::new(seed), pending: None, awaited: None, rests_until: 0 }
     }
 
     /// Whether a pending crash undoes what this process does now.

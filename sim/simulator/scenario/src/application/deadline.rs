@@ -1,20 +1,22 @@
 //! Gives healed executables more time while they start or make progress. Neither is a stall.
 
+use super::overdue::{Overdue, Ruling};
 use crate::engine::schedule::Remaining;
 use crate::engine::{Engine, Phase};
 use crate::programs::contacts::Cause;
-use contract::Time;
+use contract::{Duration, Time};
 
 /// An application's first start may take this many times `limits.liveness`.
 const FIRST_START: u32 = 6;
+/// Longer than the time that the explanation of a stall looks back.
+const NEXT_RULING: Duration = Duration::from_secs(15);
 /// A client with more successes than this for each request is taken to be endless.
 const SUCCESSES_A_REQUEST: u64 = 8;
 
 /// Moves a deadline that has come, if there is a reason.
-pub(super) fn extend(run: &mut Engine) -> Remaining {
+pub(super) fn extend(run: &mut Engine, overdue: &mut Overdue) -> Remaining {
     let (activity, limits, now) = (&run.judge.activity, &run.scenario.limits, run.world.now());
-    let Some(healed) = run.healed_at().filter(|_| !run.world.is_idle()) else { return Remaining::None };
-    let Some(progress) = run.judge.slowest_client() else { return Remaining::None };
+    let Some((healed, progress)) = run.healed_at().zip(run.judge.slowest_client()) else { return Remaining::None };
     if activity.successes > limits.requests.saturating_mul(SUCCESSES_A_REQUEST).saturating_add(run.world.extra_steps())
     {
         let is_advancing = progress > healed && now.since(progress) < limits.liveness / 2;
@@ -31,11 +33,19 @@ pub(super) fn extend(run: &mut Engine) -> Remaining {
         None if run.world.decisions().is_empty() => to_start(run, Time::ZERO),
         None => to_start(run, healed),
     };
-    if deadline <= now {
-        return Remaining::None;
+    if deadline > now && !run.world.is_idle() {
+        overdue.end(run);
+        run.phase = Phase::Calm(deadline);
+        return Remaining::Some;
     }
-    run.phase = Phase::Calm(deadline);
-    Remaining::Some
+    let is_set_up_wrongly =
+        activity.first_success.is_none() && run.world.decisions().is_empty() && to_start(run, now) == now;
+    if is_set_up_wrongly || overdue.rule(run, progress.max(healed)) == Ruling::Stalled {
+        return Remaining::None;
+    } else if !run.is_over() {
+        run.phase = Phase::Calm(now + NEXT_RULING);
+    }
+    Remaining::Busy
 }
 
 /// Until when an application that starts at this time may take to serve. No time helps one that is set up wrongly.

@@ -7,14 +7,17 @@
 //! |---|---|
 //! | `storm` | ends the faults once they have met the work |
 //! | `windows` | begins long faults, one at a time, and checks the recovery from each |
-//! | `deadline` | gives healed programs time while they make progress |
+//! | `deadline`, `overdue` | give healed programs time while they make progress, and tell slow ones from stalled ones |
 //! | `watch`, `watch_plan` | follow a healed application for hours |
 //! | `landings` | chooses the moments for which a watch wakes the system |
+//! | `restarts` | tells a job that is stuck from one that is lost |
 //! | `rounds`, `extra_steps` | ask the nodes to run `finally`, and to take further steps |
 
 mod deadline;
 mod extra_steps;
 mod landings;
+mod overdue;
+pub(crate) mod restarts;
 mod rounds;
 pub(crate) mod schedule;
 mod storm;

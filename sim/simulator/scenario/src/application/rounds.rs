@@ -38,6 +38,7 @@ impl Rounds {
             return None;
         }
         self.0 = None;
+        run.judge.forgive_losses();
         let is_healed = run.healed().is_some();
         Some(run.judge.final_checks.end_round(run.world.now(), is_healed))
     }

@@ -2,6 +2,7 @@
 
 use super::deadline;
 use super::extra_steps::ExtraSteps;
+use super::overdue::Overdue;
 use super::rounds::Rounds;
 use super::storm::Storm;
 use super::watch::Watch;
@@ -16,13 +17,15 @@ pub(crate) struct FollowsWork {
     storm: Storm,
     rounds: Rounds,
     steps: ExtraSteps,
+    overdue: Overdue,
     watch: Option<Watch>,
 }
 
 impl FollowsWork {
     pub fn new(scenario: &Scenario, drawn: &Drawn) -> FollowsWork {
         let steps = ExtraSteps::new(scenario, &drawn.plan);
-        FollowsWork { storm: Storm::new(scenario, drawn), rounds: Rounds::default(), steps, watch: None }
+        let (rounds, overdue) = Default::default();
+        FollowsWork { storm: Storm::new(scenario, drawn), rounds, steps, overdue, watch: None }
     }
 }
 
@@ -38,13 +41,16 @@ impl Schedule for FollowsWork {
 
     fn after_healing(&mut self, run: &mut Engine, is_time_up: bool) -> Remaining {
         self.steps.remind(run);
+        if self.watch.is_none() && run.judge.are_clients_done() {
+            self.overdue.end(run);
+        }
         if self.watch.is_none() && self.is_worth_watching(run) {
             self.watch = Some(Watch::new(run, &self.steps));
             run.alarm = run.later_alarm();
         }
         match &mut self.watch {
             Some(watch) => watch.go_on(run, &mut self.rounds, &mut self.steps),
-            None if is_time_up => deadline::extend(run),
+            None if is_time_up => deadline::extend(run, &mut self.overdue),
             None => Remaining::Some,
         }
     }

@@ -199,7 +199,7 @@ impl Storm {
     /// Whether the faults end although steps are left, because these no longer succeed.
     fn have_steps_stalled(&self, run: &Engine) -> bool {
         let now = run.world.now();
-        if run.world.awaited_nodes().next().is_some() {
+        if run.world.awaited_nodes().next().is_some() || run.judge.logs.is_throttled() {
             return false;
         } else if self.is_held && run.judge.activity.first_success.is_none() {
             return now >= Time::ZERO + PACE && now >= deadline::to_start(run, Time::ZERO);

@@ -2,19 +2,20 @@
 
 use super::extra_steps::ExtraSteps;
 use super::landings::Landings;
+use super::overdue::{self, Overdue, Ruling};
 use super::rounds::Rounds;
-use super::watch_plan::{AWAKE, Next, Outlook, WatchPlan};
+use super::watch_plan::{AWAKE, GLANCE, Next, Outlook, WatchPlan};
 use crate::application_checks::final_checks::Standing;
 use crate::application_checks::storage;
 use crate::engine::route::WatchMode;
 use crate::engine::schedule::{Milestone, Remaining, WatchState};
-use crate::engine::{End, Engine, Phase, SLICE};
-use crate::file::application::SETTLE;
+use crate::engine::{Engine, Phase, SLICE};
+use crate::file::application::{LONGEST_JOB, SETTLE};
 use crate::finding::{Finding, FindingKind};
 use crate::judge::tested::Watched;
 use crate::programs::node_logs::node_of;
-use crate::units::{counted, show_roughly};
-use contract::{Duration, NodeId, ProcessId, Time};
+use crate::units::show_roughly;
+use contract::{Duration, NodeId, Time};
 
 const OMITTED_STEPS: &str = "`finally` fails after one more step, also without faults, so no step has followed the faults: \
     let it pass for any number of steps, or set `limits.extra_steps = false`";
@@ -30,6 +31,8 @@ pub(super) struct Watch {
     reopened_at: Time,
     /// The latest look at which the latest step was overdue.
     overdue_at: Option<Time>,
+    /// The wait for a step that does not succeed, or for a server that does not come back.
+    overdue: Overdue,
     /// Whether the latest step that is done was so in time.
     is_prompt: bool,
     /// Whether a run without faults has shown that the jobs take less than one waking time.
@@ -52,8 +55,8 @@ enum Wait {
     Step,
     /// The next slice is empty, and ends with the first leap, unless the route has a change of mode.
     FirstLeap(Time, Time),
-    /// The next slice is empty, and ends with the decision on a relapse.
-    Relapse,
+    /// The next slice is empty, and ends with the decision.
+    Decision(Milestone),
     Nothing,
 }
 
@@ -72,8 +75,14 @@ impl Watch {
         let date = Duration::from_nanos(wall.cast_unsigned().saturating_sub(now.0));
         let landings = Landings::new(run.seed, date, now, length, run.judge.final_checks.ticks());
         let (takers, calls) = (steps.takers(run) as u64, run.judge.logs.system_calls());
+        let mut plan = WatchPlan::new(now, length, scenario.limits.liveness, takers > 0, landings, calls);
+        plan.longest_gap = run.judge.final_checks.expiry().map(|time| time / 2);
+        if scenario.options.limits.watch.is_none() && !length.is_zero() {
+            plan.longest_job = LONGEST_JOB;
+        }
         Watch {
-            plan: WatchPlan::new(now, length, scenario.limits.liveness, takers > 0, landings, calls),
+            plan,
+            overdue: Overdue::default(),
             waits_for: Wait::Look(now + settle(run)),
             is_done: false,
             reopened_at: now,
@@ -90,7 +99,7 @@ impl Watch {
     pub fn state(&self) -> WatchState {
         let next = match self.waits_for {
             Wait::FirstLeap(..) => Some(Milestone::FirstLeap),
-            Wait::Relapse => Some(Milestone::Relapse),
+            Wait::Decision(milestone) => Some(milestone),
             _ => None,
         };
         let WatchPlan { leaps, step, .. } = self.plan;
@@ -115,7 +124,7 @@ impl Watch {
             }
             Wait::Step => self.follow_step(run),
             Wait::FirstLeap(landing, look) => self.leap_or_change_mode(run, landing, look),
-            Wait::Relapse => self.decide(run),
+            Wait::Decision(_) => self.decide(run),
             _ => {}
         }
         if self.waits_for == Wait::Round {
@@ -146,8 +155,11 @@ impl Watch {
         let (now, since) = (run.world.now(), self.plan.work_since());
         let timeout = run.scenario.applications().map(|it| it.timeout).max().unwrap_or_default();
         if run.judge.are_clients_done() {
+            self.overdue.end(run);
             self.waits_for = Wait::Look(now + settle(run));
-        } else if now >= since + run.scenario.limits.liveness + timeout {
+        } else if now >= since + run.scenario.limits.liveness + timeout
+            && self.overdue.rule(run, since) == Ruling::Stalled
+        {
             self.is_done = false;
             run.give_up(FindingKind::Stall, Some("a step after the faults does not succeed".to_owned()));
             let time = show_roughly(since.since(self.plan.began));
@@ -163,9 +175,17 @@ impl Watch {
         let is_in_loop = run.world.restart_loops().iter().any(|(it, _)| !run.judge.excused.contains(it));
         let is_unanswered = rounds.began().is_some_and(|at| now >= at + liveness + run.judge.final_checks.timeout);
         if is_unanswered || (is_in_loop && now >= self.plan.awake_since + liveness) {
-            return run.give_up(FindingKind::Stall, is_in_loop.then(|| "a server has not come back".to_owned()));
+            if !is_in_loop || self.overdue.rule(run, self.plan.awake_since) == Ruling::Stalled {
+                run.give_up(FindingKind::Stall, is_in_loop.then(|| "a server has not come back".to_owned()));
+            }
+            return;
         }
+        self.overdue.end(run);
         let Some(standing) = rounds.finish(run) else { return };
+        let waited = now.since(self.plan.work_since());
+        if waited >= liveness && now >= self.plan.awake_since + liveness.min(GLANCE) {
+            run.judge.final_checks.note_overdue_round(waited);
+        }
         let has_converged = run.judge.converged() || !run.judge.has_clients();
         let is_done = standing == Standing::Complete && has_converged && !run.world.is_any_server_failing();
         if self.is_done && !is_done && self.reopened_at <= self.plan.awake_since.max(self.plan.work_since()) {
@@ -190,12 +210,9 @@ impl Watch {
         let overdue_at = self.overdue_at.take();
         let was_prompt = std::mem::replace(&mut self.is_prompt, overdue_at.is_none());
         let overdue_at = overdue_at.filter(|_| was_prompt && !self.is_done)?;
-        let mut processes = (0..run.world.plan().processes.len() as u32).map(ProcessId);
-        let node = node_of(run.world.plan(), processes.find(|process| run.world.started(*process) > overdue_at)?);
-        let time = show_roughly(overdue_at.since(sent));
+        let (role, time) = (run.judge.custody.failed_since(overdue_at)?, show_roughly(overdue_at.since(sent)));
         Some(format!(
-            "a step after the faults was not done after {time}, and only once {} had failed and restarted",
-            node.role
+            "a step after the faults was not done after {time}, and only once {role} had failed and restarted"
         ))
     }
 
@@ -225,6 +242,7 @@ impl Watch {
 
     fn leap(&mut self, run: &mut Engine, landing: Time, look: Time) {
         self.end_waking_time(run);
+        run.judge.final_checks.note_leap(landing);
         run.world.leap(landing.since(run.world.now()));
         (self.plan.awake_since, self.plan.leaps) = (landing, self.plan.leaps + 1);
         self.first_landing.get_or_insert(landing);
@@ -246,13 +264,22 @@ impl Watch {
         run.watched_for = Some(if is_left { now.since(self.plan.work_since()) } else { time });
         if let Some(doubt) = is_left.then(|| self.doubt_about_work(run)).flatten() {
             self.waits_for = Wait::Nothing;
-            run.judge.risk.doubt = Some(doubt);
-            run.phase = Phase::Over(End::Converged);
+            overdue::end_in_doubt(run, doubt);
         } else if run.judge.final_checks.are_open() && run.judge.final_checks.has_relapsed() {
-            self.waits_for = Wait::Relapse;
+            self.waits_for = Wait::Decision(Milestone::Relapse);
+        } else if is_left && !run.judge.final_checks.missing().is_empty() && run.judge.final_checks.has_whole_lists() {
+            self.waits_for = Wait::Decision(self.absence(run));
         } else {
             self.decide(run);
         }
+    }
+
+    /// A watch that has leapt carelessly is repeated, and leaves it to that one to ask whether the jobs are due.
+    fn absence(&self, run: &Engine) -> Milestone {
+        let (checks, is_repeated) =
+            (&run.judge.final_checks, self.plan.mode == WatchMode::Usual && self.plan.leaps > 0);
+        let is_due = is_repeated || run.scenario.options.limits.watch.is_some() || checks.is_any_overtaken();
+        Milestone::Absence { is_gone: is_any_gone(run), is_due }
     }
 
     /// Why the work that is left may yet be done, if the watch could not give it its time.
@@ -265,9 +292,8 @@ impl Watch {
         }
         let has_cut_corners = self.plan.mode == WatchMode::Thorough && self.plan.has_slept_lately(now);
         let missing = Some(run.judge.final_checks.missing()).filter(|ids| has_cut_corners && !ids.is_empty())?;
-        let listed = run.judge.final_checks.listed();
         let (time, awake) = (show_roughly(now.since(self.plan.work_since())), show_roughly(self.awake));
-        (!storage::is_any_gone(&missing, &listed, &run.world, &run.judge.logs)).then(|| {
+        (!is_any_gone(run)).then(|| {
             let id = missing[0];
             format!("step {id} is not done after {time}, with {awake} awake, and a node may still store it: {remedy}")
         })
@@ -275,13 +301,14 @@ impl Watch {
 
     /// Hands the last round to the oracles.
     fn decide(&mut self, run: &mut Engine) {
-        let accepts_relapse = self.waits_for == Wait::Relapse && run.route.relapses_without_faults;
+        let accepts_relapse = self.waits_for == Wait::Decision(Milestone::Relapse) && run.route.relapses_without_faults;
         self.waits_for = Wait::Nothing;
-        if accepts_relapse {
-            // A further step is only taken once the checks pass again.
-            run.judge.final_checks.minds_extra_steps = self.steps.0 == 1 && run.judge.final_checks.relapse().is_some();
-            report_accepted_relapse(run);
+        if let Some(doubt) = doubt_about_absence(run) {
+            return overdue::end_in_doubt(run, doubt);
         }
+        // A further step is only taken once the checks pass again.
+        let checks = &mut run.judge.final_checks;
+        checks.minds_extra_steps = accepts_relapse && self.steps.0 == 1 && checks.relapse().is_some();
         if let WatchMode::NoLeapUntil(_) = self.plan.mode {
             let time = show_roughly(run.world.now().since(self.plan.began));
             let warning = format!("the watch ended after {time}, because the application fails if the clocks leap");
@@ -290,28 +317,32 @@ impl Watch {
         if run.judge.final_checks.are_open() {
             let facts = run.judge.final_checks.decide(run.world.now(), accepts_relapse);
             let omission = run.route.omits_extra_steps.then(|| OMITTED_STEPS.to_owned());
-            run.judge.risk.doubt =
-                run.judge.risk.doubt.take().or(omission).or(run.judge.final_checks.doubt_about_ticks());
             run.add_facts(facts);
-            // A failure that was stored without the role stays the same failure.
-            if run.judge.violation().map(oracles::Violation::signature) != run.known_failure {
-                run.judge.locate_loss();
+            if run.judge.violation().is_none() {
+                run.judge.risk.doubt = run.judge.risk.doubt.take().or(omission).or(run.judge.final_checks.doubt());
             }
+            run.judge.explain_violation(run.route.cure, run.known_failure.as_deref());
         }
     }
 }
 
-/// Says what it means that ids also vanish, or a check also fails in the end, if there are no faults.
-fn report_accepted_relapse(run: &mut Engine) {
+fn is_any_gone(run: &Engine) -> bool {
     let checks = &run.judge.final_checks;
-    if let Some(relapse) = checks.relapse() {
-        let remedy = "unless that is a bug, set `limits.watch` to a time for which it must hold";
-        run.judge.risk.doubt = Some(format!("{relapse}, also without faults: {remedy}"));
-    } else {
-        let ids = counted(checks.vanished(), "id");
-        let warning = format!("{ids} left the list as time passed, as without faults, so they count as expired");
-        run.findings.push(Finding::new(FindingKind::Warning, warning));
+    storage::is_any_gone(&checks.missing(), &checks.listed(), &run.world, &run.judge.logs)
+}
+
+/// Why the further runs do not show that the missing jobs are the application's fault.
+fn doubt_about_absence(run: &Engine) -> Option<String> {
+    if run.route.misses_jobs_without_faults {
+        let (id, time) = (run.judge.final_checks.missing()[0], show_roughly(LONGEST_JOB));
+        return Some(format!(
+            "step {id} is not done after {time}, but jobs also wait that long without faults: set `limits.watch` to the \
+             time in which they must be done"
+        ));
     }
+    let has_exited =
+        |role: &&str| run.judge.logs.clean_exits().any(|(it, _)| node_of(run.world.plan(), it).role == *role);
+    overdue::doubt_about_restart(run, run.route.cure.filter(has_exited)?)
 }
 
 /// The wait before a look at new work.

@@ -17,11 +17,13 @@ const fn minutes(count: u64) -> Duration {
 /// 30 s to take a job back, and Celery ten ticks of 10 s.
 pub(crate) const AWAKE: Duration = minutes(2);
 /// How long it runs after the moment of another landing.
-const GLANCE: Duration = Duration::from_secs(30);
+pub(super) const GLANCE: Duration = Duration::from_secs(30);
 /// A job may go on for this long after it has taken effect, and a leap would make it overdue.
 const REST: Duration = Duration::from_secs(5);
 /// The first leap is short enough to be waited out instead. The second step comes at that time too.
 pub(crate) const TRIAL_LEAP: Duration = minutes(5);
+/// A longer `limits.liveness` passes in leaps too.
+const PATIENT_MAX: Duration = minutes(10);
 /// A shorter watch has only one step.
 const SHORT_WATCH: Duration = minutes(1);
 /// The ordinary wait always gets this much, which shows what the system costs.
@@ -67,6 +69,11 @@ pub(super) struct WatchPlan {
     pub mode: WatchMode,
     pub began: Time,
     length: Duration,
+    /// How long each step has to take effect.
+    pub longest_job: Duration,
+    /// While work is left, no more than this may pass between two looks, so that no id comes and goes unseen.
+    pub longest_gap: Option<Duration>,
+    looked_at: Time,
     liveness: Duration,
     has_steps: bool,
     pub landings: Landings,
@@ -105,7 +112,10 @@ impl WatchPlan {
             mode: WatchMode::Usual,
             began: now,
             length,
-            liveness,
+            longest_job: length,
+            longest_gap: None,
+            looked_at: now,
+            liveness: liveness.min(PATIENT_MAX),
             has_steps,
             landings,
             calls_before: calls,
@@ -128,9 +138,9 @@ impl WatchPlan {
         self.step.map_or(self.began, |step| step.at)
     }
 
-    /// When the watch is complete. Each step gets all of `limits.watch`.
+    /// When the watch is complete.
     pub fn end(&self, is_done: bool) -> Time {
-        (if is_done { self.began } else { self.work_since() }) + self.length
+        if is_done { self.began + self.length } else { self.work_since() + self.longest_job }
     }
 
     /// Whether the system has slept during the last hour, so that an hourly task may have had no chance.
@@ -147,9 +157,11 @@ impl WatchPlan {
 
     /// Learns the result of a look. They get rarer as time passes.
     pub fn note_look(&mut self, now: Time, is_done: bool) {
+        self.looked_at = now;
+        let gap = self.longest_gap.map_or(Duration::MAX, |gap| gap.max(REST));
         self.next_look = match is_done {
             true => self.began + TRIAL_LEAP.max(now.since(self.began) * 3),
-            false => now + AWAKE.max(now.since(self.work_since()) / 2),
+            false => now + AWAKE.max(now.since(self.work_since()) / 2).min(gap),
         };
     }
 
@@ -184,6 +196,8 @@ impl WatchPlan {
             if look <= rest { Next::Look(look) } else { Next::Rest(rest) }
         } else if self.mode == WatchMode::NoLeapDuringJobs && may_be_running {
             Next::End
+        } else if self.longest_gap.is_some() && !is_done && self.looked_at < now {
+            Next::Look(now)
         } else {
             self.leap(now, last, calls, is_done, timers)
         }

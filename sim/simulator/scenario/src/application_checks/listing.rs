@@ -50,27 +50,71 @@ pub(super) struct Listing {
     listed_at: Time,
     /// The least time from the first showing of an id to a list without it.
     pub shortest_stay: Option<Duration>,
+    /// The key `expires`.
+    pub expires: Option<Duration>,
+    /// The ids that have left the list after that time, and those that may have come and gone between two lists.
+    expired: BTreeSet<Value>,
+    pub unseen: BTreeSet<Value>,
+    /// The ids that have left the list since the faults, and have come back.
+    returned: BTreeSet<Value>,
+    /// The least age at which an id was last listed before it left, and the least at which one was gone.
+    pub ages_of_leavers: Option<(Duration, Duration)>,
+    /// The nodes have slept from the latest list to this time.
+    pub woke_at: Time,
 }
 
 impl Listing {
-    /// Takes a list, and returns whether it has a new id.
-    pub fn add(&mut self, ids: BTreeSet<Value>, now: Time, is_healed: bool) -> bool {
+    /// Takes a list, and returns whether it has a new id. `sent` has the time of each step.
+    pub fn add(&mut self, ids: BTreeSet<Value>, now: Time, is_healed: bool, sent: &BTreeMap<Value, Time>) -> bool {
         let known = self.arrivals.len();
         for id in &ids {
             self.arrivals.entry(id.clone()).or_insert((self.listed_at, now));
         }
+        self.returned.extend(ids.difference(&self.latest).filter(|id| self.since_healing.contains(*id)).cloned());
         if is_healed {
             self.since_healing.extend(ids.iter().cloned());
         }
-        let stays = self.latest.difference(&ids).map(|id| now.since(self.arrivals[id].1));
-        self.shortest_stay = stays.chain(self.shortest_stay).min();
+        for id in self.latest.difference(&ids) {
+            let (stay, sent) = (now.since(self.arrivals[id].1), sent.get(id).copied().unwrap_or(now));
+            self.shortest_stay = Some(self.shortest_stay.map_or(stay, |shortest| shortest.min(stay)));
+            let ages = (self.listed_at.since(sent), now.since(sent));
+            if self.expires.is_some_and(|time| ages.1 >= time) {
+                self.expired.insert(id.clone());
+            } else if self.since_healing.contains(id) {
+                self.ages_of_leavers =
+                    Some(self.ages_of_leavers.map_or(ages, |least| (least.0.min(ages.0), least.1.min(ages.1))));
+            }
+        }
+        if let Some(time) = self.expires {
+            let had_time = |sent: Time| now.since(sent.max(self.listed_at).max(self.woke_at)) >= time;
+            let unseen = sent.iter().filter(|(id, sent)| had_time(**sent) && !self.arrivals.contains_key(*id));
+            self.unseen.extend(unseen.map(|(id, _)| id.clone()));
+        }
+        self.unseen.retain(|id| !ids.contains(id));
         (self.latest, self.listed_at) = (ids, now);
         self.arrivals.len() > known
     }
 
-    /// The ids that were listed after the faults, and are gone now.
+    /// Drops what it knows of these ids, which later lists leave out.
+    pub fn forget<'a>(&mut self, ids: impl Iterator<Item = &'a Value>) {
+        for id in ids {
+            _ = (self.latest.remove(id), self.since_healing.remove(id), self.unseen.remove(id));
+        }
+    }
+
+    /// The ids that have taken effect again after their expiry.
+    pub fn repeated(&self) -> impl Iterator<Item = &Value> {
+        self.returned.intersection(&self.expired)
+    }
+
+    /// Whether no list need have this id any more, as the key `expires` says.
+    pub fn has_outlived(&self, id: &Value) -> bool {
+        self.expired.contains(id) || self.unseen.contains(id)
+    }
+
+    /// The ids that were listed after the faults, and are gone before their time.
     pub fn vanished(&self) -> impl Iterator<Item = &Value> {
-        self.since_healing.difference(&self.latest)
+        self.since_healing.difference(&self.latest).filter(|id| !self.expired.contains(*id))
     }
 
     /// Whether no list has had an id.

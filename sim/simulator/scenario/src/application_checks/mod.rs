@@ -5,7 +5,7 @@
 //! | `final_checks`, `listing`, `lateness` | turn the results of `finally` into facts |
 //! | `ticks` | checks that a periodic job has run once for each tick |
 //! | `storage` | tells whether any node may still have a step that is not done |
-//! | `custody` | names the role in which a step was lost |
+//! | `custody` | names the node that has lost a step |
 
 pub(crate) mod custody;
 pub(crate) mod final_checks;

@@ -41,9 +41,6 @@ fn may_be_in_memory(id: u64, world: &World, logs: &NodeLogs) -> bool {
     let holds = |process: ProcessId, since| {
         node_of(world.plan(), process).kind == RoleKind::System && world.started(process) <= since
     };
-    let sent =
-        logs.handovers().flat_map(|(from, all)| all.by_id.get(&id).into_iter().flatten().map(move |it| (from, it.1)));
-    sent.map(|(from, message)| holds(from, message.at) || holds(message.to, message.at))
-        .reduce(|a, b| a || b)
-        .unwrap_or(true)
+    let messages = logs.handovers.by_id.get(&id);
+    messages.is_none_or(|all| all.iter().any(|it| holds(it.sent.node, it.sent.at) || holds(it.to, it.sent.at)))
 }

@@ -6,3 +6,5 @@ pub(crate) mod handovers;
 pub mod shell;
 pub mod traceback;
 pub mod wire;
+
+pub use handovers::step_ids;

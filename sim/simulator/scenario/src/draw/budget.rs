@@ -1,7 +1,7 @@
 //! Limits which nodes may lose durable data in a run: per role, at most as many as the scenario's budget allows.
 
 use super::Draws;
-use crate::file::Scenario;
+use crate::file::{FaultEntry, Scenario};
 use contract::NodeId;
 use kernel::{FaultKind, FaultSpec};
 use rand_core::Rng;
@@ -13,6 +13,15 @@ pub fn cut(scenario: &Scenario, draws: Draws, spec: &mut FaultSpec) {
     if spec.fault().is_some_and(|fault| fault.kind.damages()) && !scenario.budget.unsurvivable {
         let allowed = allowed(scenario, draws);
         spec.targets.retain(|target| allowed.contains(target));
+    }
+}
+
+/// Spares the stores with `durable = false` from the crashes of every other seed. Their losses excuse most steps, and
+/// would hide the application's own.
+pub fn spare_stores(scenario: &Scenario, ask: &FaultEntry, draws: Draws, spec: &mut FaultSpec) {
+    if scenario.swarm.faults && !ask.scripted && ask.is(FaultKind::is_crash) && draws.seed % 2 == 1 {
+        let stores = scenario.nodes_where(|group, _| group.may_lose_data());
+        spec.targets.retain(|target| !stores.contains(target));
     }
 }
 

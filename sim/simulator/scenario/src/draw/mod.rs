@@ -251,6 +251,7 @@ fn draw_faults(scenario: &Scenario, draws: Draws, weather: &Weather, present: &m
             points::aim(ask, &mut spec);
         }
         budget::cut(scenario, draws, &mut spec);
+        budget::spare_stores(scenario, ask, draws, &mut spec);
         *exists &= !spec.targets.is_empty() && spec.limit > 0;
         if !*exists {
             spec.limit = 0;

@@ -15,6 +15,10 @@ pub struct Route {
     pub(crate) watch_changes: Vec<WatchChange>,
     /// Whether ids also vanish from a list, or a check also fails in the end, if there are no faults.
     pub(crate) relapses_without_faults: bool,
+    /// The role whose restart lets the jobs take effect that are missing at the end.
+    pub(crate) cure: Option<&'static str>,
+    /// Whether jobs are also missing at the end if there are no faults, and nothing else shows that they are lost.
+    pub(crate) misses_jobs_without_faults: bool,
     /// Whether the knob at a far end of its range also stalls a run without faults.
     pub(crate) stalls_without_faults: bool,
     /// Whether the run takes no extra steps, because a check fails after one even without faults.

@@ -76,6 +76,9 @@ pub(crate) enum Milestone {
     FirstLeap,
     /// The last round is judged, and an id has vanished or a check has begun to fail.
     Relapse,
+    /// The last round is judged, and an acknowledged id has never been listed. The run's messages, disks and lists
+    /// may show already that it will not be.
+    Absence { is_gone: bool, is_due: bool },
 }
 
 /// For actors and hosted functions, whose workloads are sized to fit the scenario's limits.

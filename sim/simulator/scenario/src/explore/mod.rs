@@ -14,6 +14,7 @@
 pub mod bias;
 pub mod lessons;
 pub mod nearby;
+pub mod nearby_points;
 pub mod priority;
 pub mod states;
 

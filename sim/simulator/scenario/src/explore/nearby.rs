@@ -1,12 +1,13 @@
 //! Runs near a stored one, to tell a fix from a change that only moves the timing.
 //!
-//! A shrunk file has exact times, so one more pause in the code makes its crash miss. Most nearby runs therefore aim: a
-//! [`Survey`] lists what the victim of a fault does today, and the fault comes right after one of those effects. The
-//! others shift faults or steps blindly, under another schedule.
+//! One more pause in the code makes a crash at an exact time miss, and one more call renames a crash point. Most nearby
+//! runs therefore aim: a [`Survey`] lists what the victim of a fault does today, and the fault comes right after one of
+//! those effects, or at one of those points. The others shift faults or steps blindly, under another schedule.
 //!
 //! Correct code may fail outside of what the user's scenario asks for. So a fault whose time that scenario states stays
 //! where it is, and no fault moves closer to the one before it.
 
+use super::nearby_points::Points;
 use crate::draw::{Draws, below, between};
 use crate::file::{FaultEntry, Fork, Scenario, Strategy};
 use crate::registry::Registry;
@@ -37,6 +38,8 @@ pub struct Survey {
     held_until: Option<Time>,
     /// A slot and a time for its fault, the most promising first.
     aims: Vec<(usize, Time)>,
+    /// Where an application's faults could meet its steps.
+    pub points: Points,
     /// The runs that it took.
     pub runs: u64,
 }
@@ -52,7 +55,8 @@ impl Scenario {
     /// Runs the seed up to each scripted fault and a little further, without that fault.
     pub fn survey(&self, registry: &Registry, seed: u64) -> Result<Survey, PlanError> {
         let scenario = self.sized(seed);
-        let mut survey = Survey::default();
+        let points = scenario.survey_points(registry, seed)?;
+        let mut survey = Survey { runs: points.runs, points, ..Survey::default() };
         let mut ranked = Vec::new();
         for slot in scenario.movable_faults().into_iter().take(AIMED_MAX) {
             let mut timeline = scenario.timeline(registry, seed, slot, survey.delay)?;
@@ -82,9 +86,15 @@ impl Scenario {
     /// The `nth` run near that of `seed`, counted from 0.
     pub fn nearby(&self, seed: u64, nth: u16, survey: &Survey) -> Scenario {
         let mut near = Scenario { strategy: Strategy::Nearby(nth), ..self.sized(seed).into_owned() };
+        // The points take every other run while they last.
+        let (turn, points) = (usize::from(nth), survey.points.len());
+        if turn % 2 == 0 && turn / 2 < points {
+            survey.points.aim(&mut near, turn / 2);
+            return near;
+        }
         near.delay(survey.delay);
         // Executables get few runs, and their bugs depend more on the moment of a crash than on the schedule.
-        let (nth, period) = (usize::from(nth), if self.kind.has_executables() { 4 } else { 2 });
+        let (nth, period) = (turn - turn.div_ceil(2).min(points), if self.kind.has_executables() { 4 } else { 2 });
         let aimed = nth - nth / period;
         if nth % period == period - 1 || aimed >= 2 * survey.aims.len() {
             near.shift_blindly(Draws { seed: nth as u64 });
@@ -110,7 +120,7 @@ impl Scenario {
         Some(self.origin.as_ref()?.faults.iter().filter(|it| it.name() == fault.name() && !it.is_disabled()))
     }
 
-    fn has_stated_time(&self, fault: &FaultEntry) -> bool {
+    pub(super) fn has_stated_time(&self, fault: &FaultEntry) -> bool {
         self.sources(fault).is_some_and(|mut sources| sources.all(|it| it.scripted))
     }
 

@@ -1,4 +1,4 @@
-//! Whose fault a failure is. Only a failure of the program is evidence of a bug in it.
+//! Whose fault a failure is. Only a failure of the program or of its stores is evidence of a bug.
 
 use crate::failure::exit::Exit;
 use serde::{Deserialize, Serialize};
@@ -10,6 +10,8 @@ use serde::{Deserialize, Serialize};
 pub enum Blame {
     /// The system under test, or its test, is wrong.
     Program,
+    /// A database of the system has lost what it had confirmed, which its settings allow.
+    Store,
     /// The simulator does not support what the program did, or one of its own assertions failed.
     Simulator,
     /// The run exceeded a limit on its time or size.
@@ -19,20 +21,26 @@ pub enum Blame {
 }
 
 impl Blame {
+    /// Whether the failure is one of the system under test, and not of the run.
+    pub const fn is_bug(self) -> bool {
+        matches!(self, Blame::Program | Blame::Store)
+    }
+
     /// The name in JSON and JUnit XML.
     pub const fn word(self) -> &'static str {
         match self {
             Blame::Program => "program",
+            Blame::Store => "store",
             Blame::Simulator => "simulator",
             Blame::Limit => "limit",
             Blame::Machine => "machine",
         }
     }
 
-    /// The words that replace those for a bug in headlines and signatures; `None` for the program.
+    /// The words that replace those for a bug in headlines and signatures; `None` for a bug.
     pub const fn label(self) -> Option<&'static str> {
         match self {
-            Blame::Program => None,
+            Blame::Program | Blame::Store => None,
             Blame::Simulator => Some("simulator gap"),
             Blame::Limit => Some("limit reached"),
             Blame::Machine => Some("machine failed"),
@@ -48,6 +56,7 @@ impl Blame {
     pub const fn culprit(self) -> &'static str {
         match self {
             Blame::Program => "the program",
+            Blame::Store => "the settings of a store, which has lost what it had confirmed",
             Blame::Simulator => "a gap in the simulator, not a bug in the program",
             Blame::Limit => "a limit of the run, so the program may be correct",
             Blame::Machine => "this machine, not the program",

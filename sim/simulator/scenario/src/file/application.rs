@@ -20,6 +20,8 @@ const SCRIPT_TIMEOUT: Duration = Duration::from_secs(300);
 /// at most twelve.
 pub(crate) const SETTLE: Duration = Duration::from_secs(5);
 pub(crate) const WATCH: Duration = Duration::from_secs(12 * 3_600);
+/// Without that key, work that is left gets this long, so that a daily batch has had its turn.
+pub(crate) const LONGEST_JOB: Duration = Duration::from_secs(25 * 3_600);
 /// About how long the steps of a run take under faults.
 pub(crate) const PACE: Duration = Duration::from_secs(15);
 /// Their workers may take this many times as long.
@@ -181,6 +183,12 @@ fn check_combination(section: &Section<'_>, kind: RoleKind) {
     if !has("command") {
         refuse("other_command", "is only for `command`", "write `other_path` or `other_image` instead");
     }
+    if !has("step") {
+        refuse("already_accepted", "is only for `step`", "move it to the role that takes the steps");
+    }
+    if section.get("finally").is_none_or(|it| it.get_ref().get("received").is_none()) {
+        refuse("expires", "is only for `finally.received`", "move it to the role that lists the ids");
+    }
     if has("test_template") {
         for key in ["step", "finally", "draws"] {
             refuse(key, "cannot be combined with `test_template`", "give it a role of its own");
@@ -210,6 +218,8 @@ pub(super) fn complete(top: &Section<'_>, scenario: &mut Scenario) {
             TIMEOUT
         });
         application.acknowledges = is_listed || is_named;
+        application.already_accepted = program.options.already_accepted.clone().map(|statuses| statuses.0);
+        application.is_beside_steps = has_steps;
         application.is_beside_test_template = has_test_template;
         application.has_own_loopback = program.options.own_loopback.unwrap_or(container.is_some());
         if let Some(service) = &mut application.outside {

@@ -62,7 +62,7 @@ pub(super) fn read(section: &Section<'_>, key: &str, options: &ProgramOptions, b
         folders: folders.filter(|it| !it.is_empty()).collect(),
         workdir,
         stop_signal: stop_signal?,
-        has_shell: has_file(&image.root, SHELL),
+        has_shell: has_shell(&image),
         image,
     })
 }
@@ -97,6 +97,11 @@ pub(super) fn health(image: &Image) -> Option<String> {
         _ => return None,
     };
     Some(command.replace("{{", "{{braces}}"))
+}
+
+/// Whether commands can run in it.
+pub fn has_shell(image: &Image) -> bool {
+    has_file(&image.root, SHELL)
 }
 
 /// Rejects what the image cannot run. `runs_entry` says whether the role starts the image's program.

@@ -47,7 +47,7 @@ impl ScenarioKind {
     }
 
     /// Whether the simulator drives the work.
-    pub(crate) fn has_steps(self) -> bool {
+    pub fn has_steps(self) -> bool {
         self >= ScenarioKind::Steps
     }
 

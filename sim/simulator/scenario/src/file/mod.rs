@@ -11,6 +11,7 @@ mod call;
 mod changes;
 pub(crate) mod container;
 mod date;
+pub mod dotenv;
 pub mod executable;
 pub mod fork;
 pub mod keys;
@@ -40,6 +41,7 @@ pub(crate) mod value;
 pub mod write;
 
 pub use crate::file::diagnostic::{Diagnostic, FileErrors};
+pub use container::has_shell;
 pub use fork::Fork;
 pub use kind::ScenarioKind;
 pub use model::Scenario;

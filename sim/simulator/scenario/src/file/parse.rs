@@ -98,6 +98,7 @@ pub(super) fn read_limits_and_faults(top: &Section<'_>, scenario: &mut Scenario)
         let said = keys.iter().filter(|key| key.field.is_some() && section.get(key.name).is_some());
         scenario.hardware.said.extend(said.map(|key| key.name));
     }
+    scenario.states_liveness |= top.section("limits").is_some_and(|limits| limits.get("liveness").is_some());
     check_limits(top, &scenario.limits);
     read_damage(top, scenario);
     scenario.faults = read_slots(top, scenario);

@@ -28,7 +28,8 @@ pub(super) fn read(top: &Section<'_>, scenario: &mut Scenario) {
     let mut reader = Reader { top, scenario, nodes, room: FILES_MAX, missing: Vec::new(), copied: BTreeMap::new() };
     let mut sections = Vec::new();
     let mut shared = ProgramSpec::default();
-    reader.read_env(top, &mut shared);
+    let dotenv = reader.read_variables(top, "dotenv");
+    shared.env = reader.read_variables(top, "env");
     for (role, place, value) in tables.entries() {
         let Some(group) = roles.iter().position(|known| *known == role) else {
             top.sink.push(unknown("role of this scenario", role, place, &roles));
@@ -38,16 +39,19 @@ pub(super) fn read(top: &Section<'_>, scenario: &mut Scenario) {
         section.check_keys();
         let mut program = shared.clone();
         reader.read_args(&section, &mut program);
-        reader.read_env(&section, &mut program);
+        program.env.extend(reader.read_variables(&section, "env"));
         let options = ProgramOptions::read(&section, &[]);
         let executable = reader.read_executable(&section, group, &options, !program.args.is_empty());
         reader.read_files(&section, &mut program, executable.as_ref());
-        if executable.is_some() {
+        if let Some(executable) = &executable {
             reader.scenario.names_files = true;
+            super::dotenv::add(&dotenv, executable, &mut program);
         }
         program.executable = executable.map(Into::into);
         let (missing, copied) = (std::mem::take(&mut reader.missing), std::mem::take(&mut reader.copied));
-        for (key, command) in [("setup", &options.setup), ("health", &options.health)] {
+        for (key, command) in
+            [("setup", &options.setup), ("health", &options.health), ("before_start", &options.before_start)]
+        {
             if let Some(command) = section.get(key).filter(|_| command.is_some()) {
                 reader.text(&format!("`{key}`"), command);
             }
@@ -138,8 +142,9 @@ impl<'a> Reader<'_, 'a> {
         }
     }
 
-    fn read_env(&self, section: &Section<'a>, program: &mut ProgramSpec) {
-        let Some(table) = section.get("env").and_then(|value| section.open("env", value, &[])) else { return };
+    fn read_variables(&self, section: &Section<'a>, key: &'static str) -> BTreeMap<String, String> {
+        let mut variables = BTreeMap::new();
+        let Some(table) = section.get(key).and_then(|value| section.open(key, value, &[])) else { return variables };
         for (name, place, value) in table.entries() {
             if name.is_empty() || name.contains(|c: char| c == '=' || c.is_control()) {
                 self.reject(
@@ -148,9 +153,10 @@ impl<'a> Reader<'_, 'a> {
                     r#"write env.RUST_LOG = "info""#,
                 );
             } else if let Some(text) = self.text("a variable", value) {
-                program.env.insert(name.to_owned(), text);
+                variables.insert(name.to_owned(), text);
             }
         }
+        variables
     }
 
     fn read_files(&mut self, section: &Section<'a>, program: &mut ProgramSpec, executable: Option<&Executable>) {

@@ -18,7 +18,7 @@ use xxhash_rust::xxh3::xxh3_64_with_seed;
 const BYTES_MAX: usize = 1 << 20;
 
 /// Reads lines such as `NAME = "text"`. An error quotes none of them.
-pub fn load(path: &Path) -> Result<BTreeMap<String, String>, String> {
+fn load(path: &Path) -> Result<BTreeMap<String, String>, String> {
     let unreadable = |error: input::Error| format!("cannot read `{}`: {}", path.display(), error.reason());
     let bytes = input::bytes(path, BYTES_MAX).map_err(unreadable)?;
     let wrong = |at: usize| {
@@ -90,6 +90,7 @@ fn texts_of(spec: &mut ProgramSpec) -> Vec<&mut String> {
         texts.extend(
             application.step.iter_mut().chain(&mut executable.start.health).chain(&mut executable.other_command),
         );
+        texts.extend(&mut executable.start.before_start);
         texts.extend(application.finally.iter_mut().map(|check| &mut check.command));
     }
     texts

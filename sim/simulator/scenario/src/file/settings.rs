@@ -12,7 +12,7 @@ use super::call::Call;
 use super::date::Date;
 use super::keys::{Form, Key, MANY, NODES_MAX, STEP, Vocabulary};
 use super::reader::Section;
-use super::value::{Count, Preemptions, Row, shown};
+use super::value::{Count, Preemptions, Restart, Row, Statuses, shown};
 use crate::file::Scenario;
 use crate::file::stamp::Stamp;
 use crate::units::Bounds;
@@ -93,6 +93,8 @@ settings! {
     project as String: Form::Text,
         "The folder that every executable sees as its working directory, /app. The path starts at this file's folder.";
     env: Form::Settings, "Environment variables for all programs, as name = text.";
+    dotenv: Form::Settings,
+        "Like `env`, for the roles without an `image`. They also see these variables as the project's file `.env`.";
     secrets as String: Form::Text,
         "A file with lines such as NAME = \"text\", for the placeholders `{{secret.NAME}}`. The path starts at this \
          file's folder.";
@@ -125,7 +127,8 @@ settings! {
     safety: Form::Time => limits.safety,
         "The most virtual time during which faults are injected. With executables, each fault then lasts to its end.";
     liveness: Form::Time => limits.liveness,
-        "Virtual time in which the system must finish its work once the faults have ended.";
+        "Virtual time in which the system must finish its work once the faults have ended. If an application leaves it \
+         out, a late recovery is inconclusive.";
     events: Form::Integer(1, 1_000_000_000_000) => limits.events,
         "The most events in a run; a run that needs more is reported as a livelock.";
     restart: Form::Span => limits.restart,
@@ -134,7 +137,7 @@ settings! {
         "The wait before the first `finally`, once the faults have ended and the clients are done; 5s if left out.";
     watch as Duration: Form::Time,
         "For how long a run then watches an application for late or repeated jobs, with leaps of all clocks; 12h if \
-         left out.";
+         left out, and 25h while a job is missing.";
     extra_steps as bool: Form::Switch,
         "Takes each `step` more often than `requests` says: around long faults, in a burst in some seeds, and during the \
          watch. True if left out.";
@@ -377,6 +380,17 @@ repeated! {
     timeout as Duration: Form::Time,
         "An attempt at `step`, `finally` or `health` is killed after this time; 10s if left out, and 5m for \
          a script of a `test_template`.";
+    already_accepted as Statuses: Form::Settings,
+        "The statuses with which a server answers a `step` that it has accepted before, such as 409, or \"23505\" of \
+         PostgreSQL. The step then counts as acknowledged.";
+    expires as Duration: Form::Time, "For how long after its step an id stays in the list of `finally.received`, at least.";
+    durable as bool: Form::Switch,
+        "If false, this store may lose in a crash what it has confirmed, and no run fails for those steps.";
+    restart as Restart: Form::Text,
+        "When a server that has exited is started again: `always`, or only `on-failure`. If left out, that is only after \
+         a failure, and a run that needs the server after its exit is inconclusive.";
+    before_start as String: Form::Text,
+        "A shell command that runs before each start of a server, such as one that removes a lock file. It may fail.";
     own_loopback as bool: Form::Switch,
         "Keeps `localhost` from leading to other roles, and from leading them here. True if left out for a role with an \
          `image`.";

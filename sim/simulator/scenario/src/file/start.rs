@@ -1,9 +1,10 @@
-//! Reads the keys `depends_on`, `health`, `once` and `aliases`, which concern more than one role.
+//! Reads the keys `depends_on`, `health`, `once`, `aliases` and the others about the starts of a role.
 
 use super::container;
 use super::diagnostic::unknown;
 use super::executable::reject;
 use super::reader::Section;
+use super::value::Restart;
 use crate::file::{NodeGroup, Scenario};
 use contract::plan::RoleKind;
 use std::sync::Arc;
@@ -26,6 +27,8 @@ pub(super) fn complete(groups: &mut [NodeGroup]) {
         executable.start.health = program.options.health.clone().or_else(|| container::health(&image?.image));
         executable.start.depends_on = program.options.depends_on.clone().unwrap_or_default();
         executable.start.is_once = program.options.once == Some(true);
+        executable.start.before_start.clone_from(&program.options.before_start);
+        executable.start.always_restarts = program.options.restart == Some(Restart::Always);
         executable.aliases = program.options.aliases.clone().unwrap_or_default();
     }
 }
@@ -39,9 +42,14 @@ pub(super) fn check(section: &Section<'_>, scenario: &Scenario, index: usize) {
         }
     };
     if group.role.kind != RoleKind::System {
-        refuse("health", "is only for a server", "remove this key");
+        for key in ["health", "restart", "before_start", "durable"] {
+            refuse(key, "is only for a server", "remove this key");
+        }
     } else if group.is_once() {
         refuse("once", "is not for a role in `nodes`", "remove this role from `nodes`");
+    }
+    if group.executable().and_then(|it| it.container.as_ref()).is_some_and(|it| !it.has_shell) {
+        refuse("before_start", "needs a shell, but the image has none", "remove this key, or use another image");
     }
     if group.is_once() {
         refuse("step", "cannot be combined with `once`", "give it a role of its own");

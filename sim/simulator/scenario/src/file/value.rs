@@ -182,6 +182,47 @@ impl Value for Vec<String> {
     }
 }
 
+/// Statuses of replies. That of HTTP is a number, and those of databases are text.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Statuses(pub(crate) Vec<String>);
+
+impl Value for Statuses {
+    fn read(key: &Key, value: &DeValue<'_>) -> Result<Self, Bad> {
+        let status = |value: &DeValue<'_>| match (integer(value), value.as_str()) {
+            (Some(Ok(code @ 300..600)), _) => Ok(code.to_string()),
+            (_, Some(text)) if !text.is_empty() && text.chars().all(|it| it.is_ascii_alphanumeric()) => {
+                Ok(text.to_owned())
+            }
+            _ => Err(Bad::Content(format!("`{}` takes the statuses of errors, such as 409 or \"23505\"", key.name))),
+        };
+        let items = value.as_array().map_or_else(|| vec![value], |list| list.iter().map(|it| it.get_ref()).collect());
+        items.into_iter().map(status).collect::<Result<_, _>>().map(Statuses)
+    }
+    fn write(&self, _: &Key) -> String {
+        names(&self.0)
+    }
+}
+
+/// When a server that has exited is started again.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Restart {
+    /// Also after exit code 0.
+    Always,
+    /// Only after an error.
+    OnFailure,
+}
+
+impl Restart {
+    fn parse(text: &str) -> Result<Restart, String> {
+        let found = [Restart::Always, Restart::OnFailure].into_iter().find(|it| it.word() == text);
+        found.ok_or_else(|| r#"`restart` must be "always" or "on-failure""#.to_owned())
+    }
+
+    fn word(self) -> &'static str {
+        if self == Restart::Always { "always" } else { "on-failure" }
+    }
+}
+
 /// Types that are written as text, each with its parser and its formatter.
 macro_rules! texts {
     ($($type:ty: $read:expr, $write:expr;)*) => {
@@ -200,6 +241,7 @@ texts! {
     String: |text| Ok(text.to_owned()), Clone::clone;
     Duration: units::duration, |time| units::show_nanos(nanos(*time));
     Call: |text| text.to_owned().try_into(), |call| (*call).into();
+    Restart: Restart::parse, |restart| restart.word().to_owned();
     Span: units::span, |span| units::show_span(*span);
     Range<u64>: units::seeds, |seeds| format!("{}..{}", seeds.start, seeds.end);
 }

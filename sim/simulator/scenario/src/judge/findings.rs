@@ -16,15 +16,21 @@ impl Judge {
             let doubts = [skipped.to_string()].into_iter().chain(misnamed).chain([Skipped::doubt(violation)]);
             return Finding::each(FindingKind::UnknownOperation, doubts).collect();
         }
+        let remedy = self.account.as_ref().and_then(|account| account.remedy.as_deref());
+        let kind = if remedy.is_some() && violation.loss { FindingKind::StoreLoss } else { FindingKind::Violation };
         let finding = Finding {
             shape: Some(violation.shape.clone()),
             nodes: Vec::from_iter(self.violator.map(|process| self.nodes[process.0 as usize].clone())),
             ids: violation.subject.as_deref().map_or_else(|| step_ids_in(&violation.description), |(_, it)| ids_in(it)),
             events: violation.events.clone(),
-            ..Finding::new(FindingKind::Violation, &violation.description).by(violation.oracle)
+            ..Finding::new(kind, &violation.description).by(violation.oracle)
         };
         let cause = self.misnamed().map(|slip| Finding::detail(format!("the client may be the cause, because {slip}")));
-        [finding].into_iter().chain(cause).collect()
+        [finding]
+            .into_iter()
+            .chain(self.fate_of_step().into_iter().chain(remedy).map(Finding::detail))
+            .chain(cause)
+            .collect()
     }
 
     /// A finding of this kind for each oracle that waits. If none does, `cause` says why the run has not converged.

@@ -6,12 +6,13 @@ pub(crate) mod activity;
 pub(crate) mod causes;
 mod choice;
 mod findings;
+mod losses;
 mod risk;
 pub(crate) mod setup_warnings;
 pub(crate) mod tested;
 pub mod work;
 
-use crate::application_checks::custody::Custody;
+use crate::application_checks::custody::{Account, Custody};
 use crate::application_checks::final_checks::FinalChecks;
 use crate::file::Scenario;
 use crate::judge::activity::{Activity, Sign};
@@ -31,7 +32,7 @@ use crate::registry::Registry;
 use contract::fact::Name;
 use contract::history::INVOKE;
 use contract::plan::{Plan, ProcessPlan, RoleKind};
-use contract::{Observed, ProcessId, Time, Value};
+use contract::{Observed, ProcessId, Time};
 use kernel::World;
 use oracles::alarms::Alarms;
 use oracles::convergence::BEGAN;
@@ -61,7 +62,9 @@ pub struct Judge {
     /// It stands outside the panel, because it also hears of faults and may warn.
     alarms: Alarms,
     causes: Causes,
-    custody: Custody,
+    pub(crate) custody: Custody,
+    /// What the messages of a step say about the violation.
+    account: Option<Account>,
     exposure: Exposure,
     work: Work,
     goals: Goals,
@@ -139,6 +142,7 @@ impl Judge {
             alarms: Alarms::default(),
             causes: Causes::new(scenario),
             custody: Custody::new(scenario, plan),
+            account: None,
             exposure: Exposure::new(scenario),
             work: Work::default(),
             goals: Goals::default(),
@@ -247,15 +251,6 @@ impl Judge {
         self.logs.inherit(&copy.logs);
     }
 
-    /// If the violation is the loss of a step, adds the role that has lost it to the signature.
-    pub(crate) fn locate_loss(&mut self) {
-        let Some(violation) = self.violation.as_mut().filter(|it| it.loss) else { return };
-        let Some((_, Value::Text(id))) = violation.subject.as_deref() else { return };
-        if let Some(role) = id.parse().ok().and_then(|id| self.custody.loser(id, &self.logs)) {
-            violation.shape += &format!(" in {role}");
-        }
-    }
-
     /// Counts a fact, and returns the place of its kind.
     fn count(&mut self, name: &Name) -> usize {
         let found = self.kinds.iter().position(|known| std::ptr::eq::<str>(&*known.name, &**name));
@@ -352,6 +347,7 @@ impl Judge {
         tested.goals.clone_from(&self.goals);
         tested.other_builds.clone_from(&self.other_builds);
         warnings.extend(self.logs.warning().into_iter().chain(self.final_checks.early_failures()));
+        warnings.extend(self.final_checks.exemptions());
         tested.risk.clone_from(&self.risk);
         let has_executables = self.setup.is_some();
         let caveat = |is_gap: bool, text: String| if is_gap { Caveat::Gap(text) } else { Caveat::Warning(text) };

@@ -64,6 +64,7 @@ impl Judge {
             other_jobs: if jobs.is_none() { acknowledged } else { 0 },
             longest_outage: world.longest_outage(),
             lateness: self.final_checks.lateness(scenario.limits.liveness),
+            doubt: self.risk.doubt.clone().or_else(|| self.logs.doubt()),
             ..self.risk.clone()
         };
         let executables = scenario.groups.iter().filter(|group| group.executable().is_some());

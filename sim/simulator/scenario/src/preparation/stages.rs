@@ -105,6 +105,7 @@ fn use_shell(group: &mut NodeGroup) -> Result<(), PlanError> {
     let script = program.options.setup.clone().expect("only a role with `setup` has a stage");
     (executable.application.main, executable.application.finally) = (Main::Command(script), None);
     (executable.application.step, executable.application.test_template) = (None, None);
+    (executable.start.is_once, executable.start.before_start) = (false, None);
     spec.env.entry("PATH".to_owned()).or_insert(search_path);
     spec.args.clear();
     Ok(())

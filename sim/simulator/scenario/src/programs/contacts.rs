@@ -52,6 +52,11 @@ impl Contacts {
         }
     }
 
+    /// Whether it has listened or called, as a server does that has a part in the work.
+    pub(crate) fn has_any(&self) -> bool {
+        !self.listened.is_empty() || !self.peers.is_empty()
+    }
+
     /// Whether other nodes could have connected to it.
     pub(crate) fn has_offered(&self) -> bool {
         self.listened.iter().any(|address| !is_loopback(address))

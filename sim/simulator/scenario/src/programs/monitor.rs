@@ -7,12 +7,13 @@ use super::contacts::Contact;
 use super::error_exits::ErrorExit;
 use super::node_logs::{Failure, NodeLogs};
 use super::system_calls::{CallLog, Unsimulated};
-use crate::application_readers::handovers::Handover;
+use crate::application_readers::handovers::{DiskUse, Handover, Moment};
 use crate::failure::panics::{self, Interruption, Unwound};
 use crate::mask::Mask;
 use contract::{ProcessId, Time};
 use kernel::World;
 use std::mem::take;
+use std::net::SocketAddr;
 use std::sync::Arc;
 
 /// Called between slices: returns whether the real time of this many runs is up. Does not affect runs that end in time.
@@ -33,8 +34,14 @@ pub enum Report<'a> {
     UnprovedLoop,
     /// It has done something on the network.
     Contact(Contact),
-    /// It has sent these bytes, which may have the ids of steps.
-    Sent(&'a [u8], Handover),
+    /// It opens a connection from this address, in a scenario with steps.
+    Connects(SocketAddr),
+    /// It has sent these bytes at this true time. They may have the ids of steps.
+    Sent(Time, &'a [u8], Handover),
+    /// It has used its disk at this true time, perhaps to store a step.
+    UsesDisk(Time, DiskUse),
+    /// An attempt at a step has ended, and a server has or has not told it to slow down.
+    Attempted { is_throttled: bool },
     /// A step has ended, with or without an error reply.
     StepEnded { refusal: Option<String> },
     /// It has exited with an error. A server also states its role, because its exit is listed.
@@ -45,6 +52,10 @@ pub enum Report<'a> {
     UnfinishedChild,
     /// The run ends, because a shell or the dynamic linker has not found this file.
     MissingFile(&'a str),
+    /// An attempt at a step has failed, although it has met no error. It is listed like the exit of a server.
+    StepFailed { role: &'a str, failure: Failure },
+    /// This makes the run inconclusive. It names the line of the scenario that would decide.
+    Doubt(String),
     /// This deserves a look however the run ends.
     Warning(String),
 }
@@ -86,6 +97,8 @@ impl Monitor {
     /// Adds a report of a program to the records of its run.
     pub fn take(&mut self, process: ProcessId, report: Report<'_>) {
         let log = self.logs.of(process);
+        let incarnation = log.incarnations;
+        let moment = |at| Moment { node: process, incarnation, at };
         match report {
             Report::Started => log.begin_incarnation(),
             Report::Output { at, bytes, mask } => log.print(at, bytes, mask),
@@ -93,7 +106,10 @@ impl Monitor {
             Report::Unsimulated(answer) => self.calls.count(answer),
             Report::UnprovedLoop => log.has_unproved_loop = true,
             Report::Contact(contact) => log.contacts.note(contact),
-            Report::Sent(bytes, handover) => log.handovers.note(bytes, handover),
+            Report::Connects(caller) => self.logs.handovers.note_connection(caller),
+            Report::Sent(at, bytes, handover) => self.logs.handovers.note(moment(at), bytes, handover),
+            Report::UsesDisk(at, deed) => self.logs.handovers.note_disk(moment(at), deed),
+            Report::Attempted { is_throttled } => log.is_throttled = is_throttled,
             Report::StepEnded { refusal } => log.note_step(refusal),
             Report::Failed { failure, server } => {
                 if let Some(role) = server {
@@ -104,6 +120,10 @@ impl Monitor {
             Report::CleanExit { node } => log.note_clean_exit(node),
             Report::UnfinishedChild => log.has_unfinished_child = true,
             Report::MissingFile(name) => log.missing_file = Some(name.to_owned()),
+            Report::StepFailed { role, failure } => {
+                ErrorExit::new(role, &failure.status, failure.reasons).add_to(&mut self.error_exits);
+            }
+            Report::Doubt(sentence) => _ = log.doubt.get_or_insert(sentence),
             Report::Warning(sentence) => log.warn(sentence),
         }
     }

@@ -25,7 +25,11 @@ pub fn is_output_shown() -> bool {
 
 /// The logs of all programs of a run.
 #[derive(Clone, Default)]
-pub(crate) struct NodeLogs(BTreeMap<ProcessId, NodeLog>);
+pub(crate) struct NodeLogs {
+    nodes: BTreeMap<ProcessId, NodeLog>,
+    /// The ids of steps that they have sent to each other.
+    pub handovers: Handovers,
+}
 
 /// The log of one program.
 #[derive(Clone, Default)]
@@ -37,8 +41,8 @@ pub(crate) struct NodeLog {
     pub(crate) failure: Option<Failure>,
     /// What an executable has done on the network.
     pub contacts: Contacts,
-    /// The ids of steps that it has sent to other nodes.
-    pub handovers: Handovers,
+    /// How often it has started.
+    pub(super) incarnations: usize,
     /// The system calls of an executable, in earlier incarnations and in the current one.
     pub(super) system_calls: (u64, u64),
     pub(super) has_unproved_loop: bool,
@@ -48,6 +52,8 @@ pub(crate) struct NodeLog {
     /// The latest error reply to one of its steps.
     refusal: Option<String>,
     has_acknowledged_step: bool,
+    pub(super) is_throttled: bool,
+    pub(super) doubt: Option<String>,
     /// Says that the current incarnation has exited with 0.
     clean_exit: Option<String>,
     warnings: BTreeSet<String>,
@@ -80,17 +86,17 @@ pub(crate) fn node_of(plan: &Plan, process: ProcessId) -> &NodePlan {
 
 impl NodeLogs {
     pub fn of(&mut self, process: ProcessId) -> &mut NodeLog {
-        self.0.entry(process).or_default()
+        self.nodes.entry(process).or_default()
     }
 
     pub fn failure(&self, process: ProcessId) -> Option<&Failure> {
-        self.0.get(&process)?.failure.as_ref()
+        self.nodes.get(&process)?.failure.as_ref()
     }
 
     /// The servers that have exited with 0. Then each node's last lines, in the form that `STORMPROOF_OUTPUT=1` gives them.
     pub fn last_lines(&self, plan: &Plan) -> Vec<String> {
         let mut shown = Vec::new();
-        let mut logs = self.0.iter().filter(|(_, log)| log.lines().next().is_some());
+        let mut logs = self.nodes.iter().filter(|(_, log)| log.lines().next().is_some());
         for (process, log) in logs.by_ref().take(NODES_MAX) {
             let name = &node_of(plan, *process).name;
             for Line { at, start, repeats } in log.lines() {
@@ -103,52 +109,63 @@ impl NodeLogs {
             let which = if logs.next().is_some() { format!("the first {NODES_MAX} nodes") } else { "each node".into() };
             shown.insert(0, format!("the last output of {which}; STORMPROOF_OUTPUT=1 shows all of it:"));
         }
-        self.0.values().filter_map(|log| log.clean_exit.clone()).chain(shown).collect()
+        self.nodes.values().filter_map(|log| log.clean_exit.clone()).chain(shown).collect()
     }
 
     pub fn contacts(&self) -> impl Iterator<Item = (ProcessId, &Contacts)> {
-        self.0.iter().map(|(process, log)| (*process, &log.contacts))
+        self.nodes.iter().map(|(process, log)| (*process, &log.contacts))
     }
 
-    pub fn handovers(&self) -> impl Iterator<Item = (ProcessId, &Handovers)> {
-        self.0.iter().map(|(process, log)| (*process, &log.handovers))
+    /// The servers that have exited with 0, and are still down.
+    pub fn clean_exits(&self) -> impl Iterator<Item = (ProcessId, &Contacts)> {
+        self.nodes.iter().filter(|(_, log)| log.clean_exit.is_some()).map(|(process, log)| (*process, &log.contacts))
+    }
+
+    /// Whether a server has told the latest attempt at some step to slow down.
+    pub fn is_throttled(&self) -> bool {
+        self.nodes.values().any(|log| log.is_throttled)
+    }
+
+    /// What a node has seen, and cannot judge unless the scenario says more.
+    pub fn doubt(&self) -> Option<String> {
+        self.nodes.values().find_map(|log| log.doubt.clone())
     }
 
     /// The system calls of all executables: a measure of what the run has cost that is the same on every machine.
     pub fn system_calls(&self) -> u64 {
-        self.0.values().map(|log| log.system_calls.0 + log.system_calls.1).sum()
+        self.nodes.values().map(|log| log.system_calls.0 + log.system_calls.1).sum()
     }
 
     /// The programs with an interrupted loop that might have ended by itself on a faster machine.
     pub fn unproved_loops(&self) -> impl Iterator<Item = ProcessId> {
-        self.0.iter().filter(|(_, log)| log.has_unproved_loop).map(|(process, _)| *process)
+        self.nodes.iter().filter(|(_, log)| log.has_unproved_loop).map(|(process, _)| *process)
     }
 
     pub fn missing_files(&self) -> impl Iterator<Item = (ProcessId, &str)> {
-        self.0.iter().filter_map(|(process, log)| Some((*process, log.missing_file.as_deref()?)))
+        self.nodes.iter().filter_map(|(process, log)| Some((*process, log.missing_file.as_deref()?)))
     }
 
     /// The clients whose steps all got an error reply, with the latest one.
     pub fn refused_clients(&self) -> impl Iterator<Item = (ProcessId, &str)> {
-        let never_served = self.0.iter().filter(|(_, log)| !log.has_acknowledged_step);
+        let never_served = self.nodes.iter().filter(|(_, log)| !log.has_acknowledged_step);
         never_served.filter_map(|(process, log)| Some((*process, log.refusal.as_deref()?)))
     }
 
     /// What deserves a look however the run has ended.
     pub fn notices(&self) -> BTreeSet<String> {
-        self.0.values().flat_map(|log| &log.warnings).cloned().collect()
+        self.nodes.values().flat_map(|log| &log.warnings).cloned().collect()
     }
 
     /// Warns of a client that may have been cut short.
     pub fn warning(&self) -> Option<String> {
         let text = "a client exited before its child process, whose remaining facts are lost: wait for it, or kill it";
-        self.0.values().any(|log| log.has_unfinished_child).then(|| text.to_owned())
+        self.nodes.values().any(|log| log.has_unfinished_child).then(|| text.to_owned())
     }
 
     /// Takes over the unproved loops of a set-up or of a liveness check, on which this run's result depends.
     pub fn inherit(&mut self, other: &NodeLogs) {
         for process in other.unproved_loops() {
-            self.0.entry(process).or_default().has_unproved_loop = true;
+            self.nodes.entry(process).or_default().has_unproved_loop = true;
         }
     }
 }
@@ -173,7 +190,7 @@ impl NodeLog {
     pub fn begin_incarnation(&mut self) {
         self.end_line();
         self.clean_exit = None;
-        self.handovers.incarnations += 1;
+        self.incarnations += 1;
         self.system_calls = (self.system_calls.0 + self.system_calls.1, 0);
         if let Some(all) = &mut self.transcript {
             all.push(Vec::new());

@@ -4,12 +4,14 @@
 //! |---|---|---|
 //! | a copy that heals only a core | for each liveness check, if the run has passed | `copies` |
 //! | the same watch with fewer leaps of the clocks | if the run has failed after a leap | `confirmation` |
-//! | the run without faults | if a stall or a relapse may not need any | `control` |
+//! | the run without faults | if a stall, a relapse or a missing job may not need any | `control` |
+//! | the end of the run, with restarts of its servers | if a job is missing, and may only be stuck | `application::restarts` |
 //! | the run without extra steps | if a check has failed that cannot bear them | `control` |
 
 use super::confirmation::{Attempt, confirm};
 use super::control::{Control, control_run};
 use super::copies::Copies;
+use crate::application::restarts::Restarts;
 use crate::engine::{End, Engine, Milestone, Phase};
 use oracles::Violation;
 
@@ -76,12 +78,60 @@ fn attempt(
         match run.schedule.watch().and_then(|watch| watch.next) {
             Some(Milestone::FirstLeap) => before_leap = Some(run.clone()),
             Some(Milestone::Relapse) => run.route.relapses_without_faults = relapses_without_faults(&run, control),
-            None => {}
+            Some(Milestone::Absence { is_gone: false, is_due }) => inquire_into_absence(&mut run, control, is_due),
+            _ => {}
         }
         after_slice(&mut run);
     }
     explain_stall(&mut run, control);
     Attempt { run, before_leap }
+}
+
+/// Finds out whether the missing jobs are only stuck, or else wait for something that no run has reached.
+fn inquire_into_absence(run: &mut Engine, control: &Control<'_>, is_due: bool) {
+    let decide_with = |cure| {
+        let mut decided = run.clone();
+        decided.forget_recording();
+        decided.route.cure = cure;
+        decided.advance();
+        decided.judge.violation().map(Violation::signature)
+    };
+    if let Some(known) = &run.known_failure {
+        let may_be_known =
+            || Restarts::of(run).roles.into_iter().any(|role| decide_with(Some(role)).as_ref() == Some(known));
+        // A search needs to know only whether it has the failure that it started from.
+        if decide_with(None).as_ref() == Some(known) || (!run.explains && !may_be_known()) {
+            return;
+        }
+    }
+    // A copy must replay its programs before they can run, and only the original has more for them to do.
+    run.alarm = run.later_alarm();
+    let copy = run.clone();
+    let mut restarted = std::mem::replace(run, copy);
+    restarted.forget_recording();
+    restarted.schedule = Box::new(Restarts::of(&restarted));
+    restarted.announce("the servers are restarted, to see whether the missing jobs are only stuck");
+    restarted.run_out();
+    run.route.cure = restarted.route.cure;
+    if restarted.end() == Some(&End::Late) {
+        run.phase = Phase::Over(End::Late);
+    } else if !is_due && run.route.cure.is_none() {
+        drop(restarted);
+        run.route.misses_jobs_without_faults = run.world().decisions().is_empty() || misses_job(control.of(run), run);
+        run.alarm = run.later_alarm();
+    }
+}
+
+/// Whether a run without faults also lacks the first job that `run` does. If it never takes that step, any job counts.
+fn misses_job(mut control: Engine, run: &Engine) -> bool {
+    let id = run.judge.final_checks.missing()[0];
+    while !control.is_over() {
+        control.advance();
+        if control.judge.final_checks.listed().contains(&id) {
+            return false;
+        }
+    }
+    control.end() == Some(&End::Late) || !control.judge.final_checks.missing().is_empty()
 }
 
 /// Results may expire by design, which a run without faults shows.

@@ -34,7 +34,7 @@ pub(super) fn confirm(mut first: Attempt, control: &Control<'_>, run_out: &dyn F
         let until = (if leaps == 1 { again.run.world().now() } else { landing }) + TRIAL_LEAP;
         if let Some(awake) = again.repeated(WatchMode::NoLeapUntil(until), control).map(run_out) {
             // Work that is also left without the leap was not lost by it.
-            let is_cleared = (is_loss || leaps > 1) && awake.run.judge.risk.doubt.is_some();
+            let is_cleared = (is_loss || leaps > 1) && awake.run.judge.risk.doubt != again.run.judge.risk.doubt;
             again = if is_cleared { again } else { awake };
         }
     }

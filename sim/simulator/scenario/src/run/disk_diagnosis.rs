@@ -95,8 +95,7 @@ impl Scenario {
         if is_alike {
             world.used_weaknesses().map(Rerun::Fails)
         } else {
-            (verdict.is_reproducible() && verdict.blame().is_none_or(|it| it == Blame::Program))
-                .then_some(Rerun::FailureIsGone)
+            (verdict.is_reproducible() && verdict.blame().is_none_or(Blame::is_bug)).then_some(Rerun::FailureIsGone)
         }
     }
 }

@@ -189,6 +189,10 @@ fn blame_restart_loops(verdict: &mut Verdict, world: &World, judge: &Judge) -> b
         findings.push(Finding { quote: failure.reasons.clone(), ..Finding::detail(message).on(name) });
     }
     let has_loop = !findings.is_empty();
+    if has_loop && !verdict.is_undisturbed() {
+        findings
+            .push(Finding::detail("if an operator would repair that, write the command as the role's `before_start`"));
+    }
     verdict.lead_with(findings);
     has_loop
 }

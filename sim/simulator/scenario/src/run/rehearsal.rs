@@ -9,12 +9,17 @@ use crate::run::Finished;
 use crate::units::show_roughly;
 use contract::history::{COMPLETE, INVOKE};
 use contract::plan::PlanError;
-use contract::{ProcessId, Time};
+use contract::{Duration, ProcessId, Time};
+
+/// An id that leaves a list this soon was taken by the command that prints it.
+const CONSUMED_WITHIN: Duration = Duration::from_secs(30);
 
 /// The result of a run without faults. The lines say what went wrong.
 pub enum Rehearsal {
     /// The run passes.
     Passed,
+    /// It cannot be judged unless the scenario says more.
+    Inconclusive(String),
     /// The application works, and has a bug that needs no fault.
     Failed(Vec<String>),
     /// The scenario does not get the application to work, so no seed would say anything about it.
@@ -35,7 +40,11 @@ impl Scenario {
         }
         let causes = causes(&run, self);
         if causes.is_empty() {
-            return Ok(if run.verdict.failed() { Rehearsal::Failed(run.verdict.lines()) } else { Rehearsal::Passed });
+            return Ok(match &run.judge.risk.doubt {
+                _ if run.verdict.failed() => Rehearsal::Failed(run.verdict.lines()),
+                Some(doubt) => Rehearsal::Inconclusive(self.mask().applied_to(doubt.clone())),
+                None => Rehearsal::Passed,
+            });
         }
         let gaps = run.verdict.unsimulated.iter().map(|gap| format!("not simulated: {gap}")).collect();
         let (logs, plan) = (&run.judge.logs, run.world.plan());
@@ -66,7 +75,8 @@ fn causes(Finished { verdict, world, judge, end }: &Finished, scenario: &Scenari
     let causes = Vec::from_iter(missing.chain(loops).chain(refused));
     let time = show_roughly(world.now().since(Time::ZERO));
     let checks = &judge.final_checks;
-    let hint = match (end, checks.complaint()) {
+    let is_unlisted = *end == End::Converged && checks.listed().is_empty() && !checks.missing().is_empty();
+    let hint = match (end, checks.complaint().filter(|_| checks.has_listed() || is_unlisted)) {
         _ if !causes.is_empty() => return causes,
         (End::Late, _) => {
             format!("the run took longer than `--run-limit` allows, and had got to {time} of virtual time")
@@ -78,11 +88,11 @@ fn causes(Finished { verdict, world, judge, end }: &Finished, scenario: &Scenari
         (End::NotConverged, _) if count(oracles::convergence::BEGAN) == 0 && !checks.are_open() => {
             "nothing is tested: add a role with a `step`, and a `finally`".to_owned()
         }
-        _ if checks.forgets_within(liveness) => {
+        _ if checks.forgets_within(liveness.min(CONSUMED_WITHIN)) && checks.expiry().is_none() => {
             "`finally.received` prints an id, and not again: it runs several times, so it must not consume its list"
                 .to_owned()
         }
-        (End::Violated, Some(complaint)) => complaint,
+        (_, Some(complaint)) if *end == End::Violated || is_unlisted => complaint,
         (End::Violated, _) if count(INVOKE) > 0 && count(COMPLETE) == 0 && has_test_template => {
             "the first script of the test template fails".to_owned()
         }

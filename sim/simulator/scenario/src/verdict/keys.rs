@@ -40,7 +40,8 @@ impl Findings {
     }
 
     pub(super) fn evidence(&self) -> &[u64] {
-        self.of_kind(FindingKind::Violation).next().map_or_default(|violation| &violation.events[..])
+        let mut violations = self.of_kind(FindingKind::Violation).chain(self.of_kind(FindingKind::StoreLoss));
+        violations.next().map_or_default(|violation| &violation.events[..])
     }
 }
 

@@ -79,6 +79,8 @@ pub struct Story {
     repeats: Option<Vec<String>>,
     /// Where a lost value was last seen.
     last_seen: Option<String>,
+    /// Who has lost it, if its messages tell.
+    fate: Option<String>,
     /// Where the threads and tasks of programs wait at the end of a stall.
     waits: Vec<String>,
     /// A gap can cause a failure long after its step, which then ranks too low to be shown.
@@ -122,6 +124,7 @@ impl Story {
         if is_stall || course.end.judge.violation().is_some_and(|violation| violation.loss) {
             story.last_seen = story.trail.last_seen(&story.case(report));
         }
+        story.fate = course.end.judge.fate_of_step().map(|sentence| format!("{sentence}."));
         story.build_steps(report);
         story
     }
@@ -204,6 +207,7 @@ impl Story {
             ends.push((step.event, lines.len()));
         }
         lines.extend(self.other_names().map(fitted));
+        lines.extend(self.subject.caveat());
         lines.extend(self.last_seen.as_deref().map(screen::printable));
         let waits = self.waits.iter().take(if most == SHOWN { WAITS_SHOWN } else { usize::MAX });
         lines.extend(waits.map(|wait| format!("In the end, {}", screen::printable(wait))));
@@ -212,6 +216,7 @@ impl Story {
         }
         lines.extend(self.unsimulated.iter().map(|gap| screen::printable(&format!("Not simulated: {gap}"))));
         lines.extend(self.comparison().into_iter().map(fitted));
+        lines.extend(self.fate.clone());
         report.failing.mask.apply(&mut lines);
         (lines, ends)
     }
@@ -281,6 +286,8 @@ impl Story {
             "waits": self.waits,
             "repeats": self.repeats.as_deref().unwrap_or_default(),
             "last_seen": self.last_seen,
+            "fate": self.fate,
+            "guess": self.subject.caveat(),
             "steps": self.steps.iter().map(step).collect::<Vec<_>>(),
             "ranked": self.ranked.iter().map(|event| run.events[*event].number).collect::<Vec<_>>(),
             "since": self.since.as_ref().map(|(commit, divergence)| json!({"commit": commit, "divergence": divergence})),
@@ -307,8 +314,10 @@ impl Story {
         };
         let differs = self.since.as_ref().and_then(|(_, divergence)| report.failing.index(divergence.as_ref()?.event));
         let differs = differs.map(|event| self.episodes.first(event));
+        let remarks =
+            Vec::from_iter([self.other_names(), self.subject.caveat(), self.last_seen.clone()].into_iter().flatten());
         json!({
-            "shown": self.shown.unwrap_or(SHOWN), "count": self.ranked.len(), "notes": ([self.repeat_lines(), Vec::from_iter(self.other_names().into_iter().chain(self.last_seen.clone())), self.waits.clone(), self.comparison()].concat()), "differs": differs,
+            "shown": self.shown.unwrap_or(SHOWN), "count": self.ranked.len(), "notes": ([self.repeat_lines(), remarks, self.waits.clone(), self.comparison(), Vec::from_iter(self.fate.clone())].concat()), "differs": differs,
             "steps": self.steps.iter().map(step).collect::<Vec<_>>(),
         })
     }

@@ -4,6 +4,7 @@
 
 use crate::model::{Deed, Run, field_values, leaves};
 use contract::Fact;
+use kernel::{What, World};
 use scenario::engine::Engine;
 
 /// A shorter value counts only after its name, as in `job 0`.
@@ -23,6 +24,8 @@ pub(super) struct Subject {
     is_guessed: bool,
     /// For an assertion, the event that began the operation which it is about.
     operation: Option<usize>,
+    /// Why that operation was chosen, if the assertion does not name it.
+    reason: Option<&'static str>,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -42,7 +45,8 @@ impl Subject {
         };
         if let Some((field, value)) = named {
             let named = Subject::named(field, &value);
-            return Subject { operation: named.asserted_operation(run), ..named };
+            let (operation, reason) = named.asserted_operation(run, end.world()).unzip();
+            return Subject { operation, reason: reason.flatten(), ..named };
         }
         let is_general = |name: &str| oracles::all().iter().chain(oracles::optional()).any(|kind| kind.name == name);
         match run.verdict.findings().iter().find(|it| it.kind.effect() != scenario::Effect::Warns) {
@@ -75,18 +79,26 @@ impl Subject {
         Subject { values, is_guessed: true, ..Subject::default() }
     }
 
-    /// An assertion need not name an operation, but it is most likely about the latest one.
-    fn asserted_operation(&self, run: &Run) -> Option<usize> {
-        let until = run.verdict.evidence().last().copied().unwrap_or(u64::MAX);
-        let is_assertion = run.verdict.oracle() == Some(oracles::assertions().name);
-        let last_sender = |must_name_it: bool| {
-            let sends = |deed: &Deed| {
-                matches!(deed, Deed::Fact { kind, fields, .. }
-                    if kind == SENT && (!must_name_it || field_values(fields).any(|value| self.is_in(value))))
-            };
+    /// An assertion need not name an operation. Then the best guess is one that a fault has met.
+    fn asserted_operation(&self, run: &Run, world: &World) -> Option<(usize, Option<&'static str>)> {
+        run.verdict.oracle().filter(|oracle| *oracle == oracles::assertions().name)?;
+        let last_sender = |until: u64, is_wanted: &dyn Fn(&str) -> bool| {
+            let sends = |deed: &Deed| matches!(deed, Deed::Fact { kind, fields, .. } if kind == SENT && field_values(fields).any(|it| is_wanted(&it)));
             run.events.iter().rposition(|it| it.number <= until && it.effects.iter().any(|effect| sends(&effect.deed)))
         };
-        is_assertion.then(|| last_sender(true).or_else(|| last_sender(false)))?
+        let until = run.verdict.evidence().last().copied().unwrap_or(u64::MAX);
+        if let Some(named) = last_sender(until, &|value| self.is_in(value)) {
+            return Some((named, None));
+        }
+        let held =
+            world.decisions().iter().rev().find_map(|decision| world.held_step(decision)).map(|id| id.to_string());
+        let crash = run.events.iter().rfind(|it| it.what == What::Crash && it.number <= until);
+        let guesses = [
+            (held.and_then(|id| last_sender(until, &|value| value.contains(&id))), "a fault has cut it off"),
+            (crash.and_then(|crash| last_sender(crash.number, &|_| true)), "it was the last before a crash"),
+            (last_sender(until, &|_| true), "it was the last"),
+        ];
+        guesses.into_iter().find_map(|(event, reason)| Some((event?, Some(reason))))
     }
 
     /// Takes the id of an assertion's operation from the facts of the event that began it.
@@ -97,8 +109,14 @@ impl Subject {
         let sent = Vec::from_iter(facts.iter().filter(|it| it.kind == SENT).filter_map(|it| it.get("message")));
         let named = sent.iter().rfind(|message| leaves(message).iter().any(|text| self.is_in(text)));
         if let Some(message) = named.or(sent.last()) {
-            *self = Subject::named("message", message);
+            *self = Subject { reason: self.reason, ..Subject::named("message", message) };
         }
+    }
+
+    /// Says that the failure names no step, and why this one is followed.
+    pub fn caveat(&self) -> Option<String> {
+        let (title, reason) = (self.title()?, self.reason?);
+        Some(format!("The failure names no step, so its subject is a guess: {title}, because {reason}."))
     }
 
     /// Whether it comes from a sentence.

@@ -170,7 +170,7 @@ impl<'a> Failure<'a> {
         let signature = verdict.signature().filter(|it| Some(*it) != self.verdict.signature())?;
         let is_bug = matches!(verdict.exit(), Exit::Violated | Exit::Panicked)
             && verdict.is_reproducible()
-            && verdict.blame().is_none_or(|blame| blame == Blame::Program)
+            && verdict.blame().is_none_or(Blame::is_bug)
             && self.envelope.allows_injections(candidate, &failing.injections)
             && self.controls.vouch_for(candidate);
         is_bug.then(|| OtherFailure::new(signature.to_owned(), candidate, verdict.events))

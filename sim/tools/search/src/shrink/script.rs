@@ -1,4 +1,5 @@
-//! Turns each remaining occurrence into a scripted fault: when, where and for how long.
+//! Turns each remaining occurrence into a scripted fault: when, where and for how long. One that has met the step of an
+//! application keeps its crash point instead, which no delay in the code can move.
 
 use super::search::Search;
 use super::trial::Injection;
@@ -26,6 +27,11 @@ pub fn script(search: &mut Search<'_>) -> bool {
             continue;
         }
         let base = search.current.clone();
+        if base.kind.has_steps() && fault.options.points == Some(true) {
+            let pinned = pinned(&base, &decision, lasts);
+            changed |= pinned.faults != base.faults && search.adopt_first(u64::MAX, [pinned]);
+            continue;
+        }
         let old_key = fault.key;
         let keys = old_key.into_iter().chain((0..KEYS).filter(|key| Some(*key) != old_key));
         // Few keys would draw the same call again, and each try is costly with executables.
@@ -39,6 +45,16 @@ pub fn script(search: &mut Search<'_>) -> bool {
         }
     }
     changed
+}
+
+/// The scenario in which a fault at a single point has only that node and that length.
+fn pinned(base: &Scenario, decision: &Decision, lasts: Duration) -> Scenario {
+    let mut scenario = base.clone();
+    let fault = &mut scenario.faults[decision.slot as usize];
+    if fault.occurrences.as_ref().is_some_and(|points| points.len() == 1) {
+        (fault.targets, fault.lasts) = (vec![decision.node], Some(Span::exactly(lasts)));
+    }
+    scenario
 }
 
 /// The scenario with one occurrence moved out of its fault into a fault of its own.

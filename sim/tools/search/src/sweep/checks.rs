@@ -78,7 +78,7 @@ fn failed_check(run: &Verdict) -> Option<&str> {
         Exit::NotDeterministic => "determinism",
         _ => "no panic",
     };
-    run.blame().is_none_or(|blame| blame == Blame::Program).then(|| run.oracle().unwrap_or(built_in))
+    run.blame().is_none_or(Blame::is_bug).then(|| run.oracle().unwrap_or(built_in))
 }
 
 /// What must happen in at least one run.

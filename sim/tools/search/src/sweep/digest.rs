@@ -65,7 +65,7 @@ impl<'t> Digest<'t> {
 
     /// The failure that gives several their headline. A bug comes first, so that no gap or limit can hide one.
     pub fn foremost(failures: impl Iterator<Item = (Blame, Exit)>) -> Option<(Blame, Exit)> {
-        let (bugs, others): (Vec<_>, Vec<_>) = failures.partition(|(blame, _)| *blame == Blame::Program);
+        let (bugs, others): (Vec<_>, Vec<_>) = failures.partition(|(blame, _)| blame.is_bug());
         let candidates = if bugs.is_empty() { others } else { bugs };
         let gravest = candidates.iter().map(|(_, exit)| *exit).reduce(Exit::or_graver)?;
         candidates.into_iter().find(|(_, exit)| *exit == gravest)
@@ -74,7 +74,7 @@ impl<'t> Digest<'t> {
     /// How the runs ended, as in `12 runs, 9 passed, 2 excused, 1 failed`.
     pub fn runs(self) -> String {
         let tally = self.0;
-        let is_stopped = |signature: &str| tally.groups[signature].first.blame().is_some_and(|it| it != Blame::Program);
+        let is_stopped = |signature: &str| tally.groups[signature].first.blame().is_some_and(|it| !it.is_bug());
         let stopped = tally.groups.iter().filter(|(signature, _)| is_stopped(signature)).map(|(_, it)| it.count).sum();
         let mut parts = vec![counted(tally.counts.runs, "run")];
         for (count, word) in [

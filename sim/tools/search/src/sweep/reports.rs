@@ -80,7 +80,7 @@ pub fn junit(tallies: &[Tally]) -> String {
 
 /// Whose fault it is that a scenario failed, if none of its failures is the program's.
 fn other_culprit(tally: &Tally) -> Option<Blame> {
-    Digest::of(tally).failure().map(|(blame, _)| blame).filter(|blame| *blame != Blame::Program)
+    Digest::of(tally).failure().map(|(blame, _)| blame).filter(|blame| !blame.is_bug())
 }
 
 /// Describes the failures with one signature, and ends with the command that repeats the first.

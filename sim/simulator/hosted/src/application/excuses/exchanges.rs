@@ -10,7 +10,7 @@ use scenario::application_readers::wire::Protocol;
 use std::collections::{BTreeMap, VecDeque};
 
 /// No timeout is shorter.
-const TIMEOUT_MIN: Duration = Duration::from_millis(10);
+pub(in crate::application) const TIMEOUT_MIN: Duration = Duration::from_millis(10);
 /// A peer may work off the backlog of a fault for this long.
 const BACKLOG: Duration = Duration::from_secs(5);
 /// An error is looked for in this many bytes of a reply.

@@ -1,4 +1,4 @@
-//! Decides whether an injected fault excuses the panic or the abort of a server.
+//! Decides whether an injected fault excuses the panic or the abort of a server or a step.
 //!
 //! Giving up on an error is a valid way to handle it, and a message cannot tell that from a bug. So an excuse needs an
 //! error that has reached the process, and a fault that the simulator knows to be behind it:
@@ -23,6 +23,7 @@ use contract::machine::{FaultId, Symptom};
 use contract::plan::RoleKind;
 use contract::{Duration, ProcessId, Time};
 use exchanges::Exchanges;
+pub(super) use exchanges::TIMEOUT_MIN;
 use scenario::Report;
 use std::collections::BTreeMap;
 
@@ -33,7 +34,7 @@ const BACKGROUND_AFTERMATH: Duration = Duration::from_secs(10);
 /// A process may take this long to clean up before it gives up. If it reads new input later, it has gone on instead.
 const CLEAN_UP: Duration = Duration::from_millis(100);
 /// A peer may be out of service for this long after a fault, as while it replays its log.
-const RECOVERY: Duration = Duration::from_secs(60);
+pub(super) const RECOVERY: Duration = Duration::from_secs(60);
 
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(super) enum Failing {
@@ -82,7 +83,7 @@ enum Effect {
 impl Excuses {
     /// Whether a fault excuses the current process. If so, the story and the verdict name it.
     pub fn excuse(&mut self, cx: &mut Context<'_>, failing: Failing) -> bool {
-        if !is_server(cx) {
+        if !is_judged(cx) {
             return false;
         }
         let (process, thread, now) = (cx.linux.process().id, cx.linux.thread(), cx.now());
@@ -94,8 +95,8 @@ impl Excuses {
         let what = if failing == Failing::Panic { "a panic or a failed assertion" } else { "an abort" };
         let sentence = format!("{what} of {} is excused, because {fault} has {}", cx.setup.name, effect.in_words());
         cx.linux.outside().narrate(format_args!("{sentence}"));
-        // Databases abort on the errors of a disk by design, so that deserves no look.
-        if (failing, effect) != (Failing::Abort, Effect::DiskError) {
+        // Databases abort on the errors of a disk by design, and steps are retried, so neither deserves a look.
+        if (failing, effect) != (Failing::Abort, Effect::DiskError) && !cx.linux.process().is_auxiliary {
             cx.report(Report::Warning(sentence));
         }
         true
@@ -110,7 +111,7 @@ impl Excuses {
         let now = cx.now();
         let (symptom, within, effect) = match error {
             IoError::OutOfMemory => return self.out_of_memory = Some((cx.linux.process().id, now)),
-            _ if !is_server(cx) => return,
+            _ if !is_judged(cx) => return,
             IoError::Disk => (Symptom::DiskError(cx.setup.me), AFTERMATH, Effect::DiskError),
             IoError::Lookup => (Symptom::FailedLookup, AFTERMATH, Effect::FailedLookup),
             IoError::Connection { peer, socket } => {
@@ -130,7 +131,7 @@ impl Excuses {
     }
 
     pub fn note_transfer(&mut self, cx: &mut Context<'_>, transfer: Transfer<'_>) {
-        if !is_server(cx) {
+        if !is_judged(cx) {
             return;
         }
         let (process, now) = (cx.linux.process().id, cx.now());
@@ -159,7 +160,7 @@ impl Excuses {
 
     pub fn note_socket(&mut self, cx: &Context<'_>, event: &SocketEvent) {
         match *event {
-            SocketEvent::Connecting(flow) if is_server(cx) => {
+            SocketEvent::Connecting(flow) if is_judged(cx) => {
                 self.exchanges.open(cx.linux.process().id, flow, cx.now());
             }
             SocketEvent::Closed { socket, was_connecting } => self.exchanges.close(socket, was_connecting, cx.now()),
@@ -284,7 +285,8 @@ impl Effect {
     }
 }
 
-/// Whether the current process belongs to the own program of a server that is an executable.
-fn is_server(cx: &Context<'_>) -> bool {
-    cx.setup.kind == RoleKind::System && cx.setup.capabilities.has_loader && !cx.linux.process().is_auxiliary
+/// Whether the current process belongs to a step, or to the own program of a server that is an executable.
+pub(super) fn is_judged(cx: &Context<'_>) -> bool {
+    let is_server = || cx.setup.kind == RoleKind::System && cx.setup.capabilities.has_loader;
+    if cx.linux.process().is_auxiliary { cx.steps.is_attempting } else { is_server() }
 }

@@ -1,4 +1,4 @@
-//! Makes a shell command fail if any part of it does.
+//! Makes a step or a check fail if any part of its command does.
 //!
 //! `sh -e` stops at a failed line, but drops the exit codes of a pipeline's earlier stages and of substitutions in
 //! arguments. Only the syntax tells whether the script copes with such a failure, as in `until a | b`. So each part

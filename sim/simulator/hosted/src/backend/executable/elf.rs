@@ -31,6 +31,8 @@ pub(super) struct Elf {
     pub header_count: usize,
     pub segments: Vec<Segment>,
     pub interpreter: Option<Vec<u8>>,
+    /// Whether it asks for a stack on which code can run, as the trampolines of nested functions do.
+    pub has_executable_stack: bool,
     /// `.eh_frame_hdr`.
     pub unwind_table: Option<usize>,
 }
@@ -114,6 +116,7 @@ fn segments(header: &FileHeader64<LE>, len: usize, part: Part<'_>) -> Option<Elf
                 elf.interpreter =
                     Some(part(file.start, file.len().min(PAGE))?.split(|byte| *byte == 0).next()?.to_vec());
             }
+            elf::PT_GNU_STACK => elf.has_executable_stack = it.p_flags(LE).0 & elf::PF_X.0 != 0,
             elf::PT_GNU_EH_FRAME => elf.unwind_table = Some(memory.start),
             elf::PT_LOAD if !memory.is_empty() => {
                 let is_in_file = file.is_empty() || file.end <= len && file.start % PAGE == memory.start % PAGE;

@@ -118,7 +118,7 @@ fn load_elf(os: &mut Os, image: &Image, elf: &Elf, command: &mut Command) -> Res
         (libc::AT_NULL, 0),
     ];
     let bytes = stack.finish(command, &auxiliary)?;
-    space.map(STACK, WRITABLE, &Source::Zeros)?;
+    space.map(STACK, if elf.has_executable_stack { WRITABLE | libc::PROT_EXEC } else { WRITABLE }, &Source::Zeros)?;
     space.link.memory.write(STACK.end - bytes.len(), &bytes)?;
     context.begin(entry, STACK.end - bytes.len());
     Ok(Loaded { space, context, command: command.clone(), name })

@@ -40,7 +40,9 @@ impl Os {
                 self.sync_file(descriptor, is_data_only).inspect(|_| self.observe(Observation::Synced))
             }
             DataCall::SyncDisk if self.is_in_memory(descriptor) => Ok(0),
-            DataCall::SyncDisk => self.handle(descriptor).and_then(|_| self.sync_disk()),
+            DataCall::SyncDisk => {
+                self.handle(descriptor).and_then(|_| self.sync_disk()).inspect(|_| self.observe(Observation::Synced))
+            }
             DataCall::Hint => self.file_at(descriptor, libc::ESPIPE).map(|_| 0),
             DataCall::Lock { operation } => self.lock_whole(descriptor, operation),
         }
@@ -148,9 +150,13 @@ impl Os {
             if appends { self.outside.append(file, &bytes) } else { self.outside.write_at(file, start, &bytes) }?;
         self.note_modified(self.files[open.id].inode);
         self.notify_open(open.id, libc::IN_MODIFY);
+        if self.setup.capabilities.has_loader {
+            self.observe(Observation::Wrote);
+        }
         if syncs {
             // Linux leaves the file's other dirty pages as they are.
             self.outside.sync_range(file, start..start + count as u64)?;
+            self.observe(Observation::Synced);
         }
         Ok(start..start + count as u64)
     }

@@ -14,6 +14,9 @@ impl Os {
         if let Some(database) = self.setup.mounts().and_then(|mounts| mounts.old_database(path)) {
             let what = format!("the project's old database {}", database.display());
             self.note_difference(&what, "hidden; to show it, commit it or add it to `mounts`");
+        } else if self.setup.mounts().is_some_and(|mounts| mounts.is_private(path)) {
+            let what = format!("the file /{path}, which git ignores and which may hold secrets");
+            self.note_difference(&what, "hidden; write invented values as `dotenv.NAME`, or add it to `mounts`");
         }
     }
 

@@ -1,6 +1,6 @@
 //! HTTP/1, with the rules of RFC 9112 for the length of a body.
 
-use super::{Conversation, Frame, Meaning, frames, shown, take_line};
+use super::{Conversation, Frame, Meaning, frames, shown, take_line, take_until};
 use httparse::{EMPTY_HEADER, Header, Request, Response, Status, parse_chunk_size};
 
 /// As in hyper.
@@ -25,6 +25,7 @@ pub(super) fn decode(requests: &[u8], replies: &[u8], is_telling: &dyn Fn(&str) 
         let mut reply = Response::new(&mut headers);
         let (parsed, code) = (reply.parse(rest), reply.code?);
         let status = Frame::new(format!("HTTP {code} {}", reply.reason.unwrap_or_default()), meaning_of(code));
+        let status = status.with_status(code);
         let has_none = code < 200 || methods.next().is_some_and(|method| method == "HEAD") || matches!(code, 204 | 304);
         let body = if has_none { Body::None } else { Body::UntilClose };
         let whole = complete(parsed).and_then(|length| {
@@ -47,10 +48,20 @@ pub(super) fn is_opening(request: &[u8]) -> bool {
 }
 
 pub(super) fn reports_outage(reply: &[u8]) -> bool {
-    let mut status = Response::new(&mut []);
-    // It has the code even if the headers do not fit.
-    _ = status.parse(reply);
-    status.code.map(meaning_of) == Some(Meaning::Unavailable)
+    final_meaning(reply) == Some(Meaning::Unavailable)
+}
+
+/// That of the first reply that is not interim, once its status has arrived.
+pub(super) fn final_meaning(mut replies: &[u8]) -> Option<Meaning> {
+    loop {
+        let mut status = Response::new(&mut []);
+        // It has the code even if the headers do not fit.
+        _ = status.parse(replies);
+        match meaning_of(status.code?) {
+            Meaning::Interim => _ = take_until(&mut replies, b"\r\n\r\n")?,
+            meaning => return Some(meaning),
+        }
+    }
 }
 
 fn meaning_of(code: u16) -> Meaning {

@@ -3,6 +3,7 @@
 //! Stories show the lines, and a step is not acknowledged after an error reply. The decoders are lenient: whatever
 //! they do not understand stays as raw bytes, and is no error.
 
+pub mod confirmation;
 mod http;
 mod postgres;
 mod resp;
@@ -19,6 +20,8 @@ pub struct Frame {
     pub text: String,
     /// What it asks for, or how it answers.
     pub meaning: Meaning,
+    /// The code of an error reply: a status of HTTP, an SQLSTATE, or the first word of Redis's error.
+    pub status: Option<String>,
     /// A hash of what a request asks for, which its retries share.
     pub identity: u64,
 }
@@ -26,7 +29,7 @@ pub struct Frame {
 /// What a frame says about the work that a client wants done.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Meaning {
-    /// A request or a reply that only sets the connection or a statement up.
+    /// A request or a reply that only sets the connection, a statement or a transaction up.
     SetUp,
     /// A request that is known to change nothing.
     Read,
@@ -47,7 +50,16 @@ pub enum Meaning {
 impl Frame {
     /// [`frames`] fills in its end.
     fn new(text: String, meaning: Meaning) -> Frame {
-        Frame { end: 0, text, meaning, identity: 0 }
+        Frame { end: 0, text, meaning, status: None, identity: 0 }
+    }
+
+    fn with_status(self, status: impl ToString) -> Frame {
+        Frame { status: self.is_error().then(|| status.to_string()), ..self }
+    }
+
+    /// Whether this reply refuses its request.
+    pub fn is_error(&self) -> bool {
+        matches!(self.meaning, Meaning::Unavailable | Meaning::Rejected)
     }
 
     fn set_up() -> Frame {
@@ -146,6 +158,7 @@ fn shown(bytes: &[u8]) -> String {
 /// The frames of any bytes lie in order within their stream.
 pub fn fuzz_wire(bytes: &[u8]) {
     service::fuzz(bytes);
+    confirmation::fuzz(bytes);
     for opening in [&b""[..], b"GET / HTTP/1.1\r\n\r\n", b"*1\r\n$1\r\nX\r\n", b"\0\0\0\x08\0\x03\0\0"] {
         let requests = [opening, bytes].concat();
         _ = Protocol::of(&requests).map(|protocol| protocol.reports_outage(bytes));

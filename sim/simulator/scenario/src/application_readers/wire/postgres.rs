@@ -1,5 +1,6 @@
 //! Version 3 of PostgreSQL's protocol, without encryption.
 
+use super::confirmation::Answer;
 use super::{Conversation, Frame, Meaning, frames, shown, take_until};
 use std::collections::BTreeMap;
 
@@ -8,6 +9,8 @@ const NEGOTIATION: u32 = 1234;
 const VERSION: u32 = 3;
 /// The classes of SQLSTATE for connections, conflicts of transactions, resources, shutdowns and errors of the system.
 const OUTAGES: [&str; 5] = ["08", "40", "53", "57", "58"];
+/// The tags of the commands that change rows.
+const WRITES: [&str; 5] = ["INSERT", "UPDATE", "DELETE", "MERGE", "COPY"];
 
 pub(super) fn decode(requests: &[u8], replies: &[u8]) -> Option<Conversation> {
     let (mut negotiations, mut has_started) = (0, false);
@@ -43,6 +46,20 @@ pub(super) fn reports_outage(mut replies: &[u8]) -> bool {
         Some((tag, replies.split_off(..replies.len().min(length as usize))?))
     });
     messages.any(|(tag, body)| tag == b'E' && is_outage(body))
+}
+
+/// Waits for the end of the transaction, which each `ReadyForQuery` tells.
+pub(super) fn answer(mut replies: &[u8]) -> Option<Answer> {
+    let mut answer = None;
+    loop {
+        match (*replies.split_off_first()?, take_body(&mut replies)?) {
+            (b'E', _) | (b'C', b"ROLLBACK\0") => answer = Some(Answer::Refused),
+            (b'C', tag) if WRITES.iter().any(|it| tag.starts_with(it.as_bytes())) => answer = Some(Answer::Confirmed),
+            (b'C', _) => answer = answer.or(Some(Answer::Read)),
+            (b'Z', b"I") if answer.is_some() => return answer,
+            _ => {}
+        }
+    }
 }
 
 fn is_outage(error: &[u8]) -> bool {
@@ -81,7 +98,7 @@ fn take_request(rest: &mut &[u8], statements: &mut BTreeMap<String, String>) -> 
 
 /// Takes all messages up to the one that asks for the next query.
 fn take_reply(rest: &mut &[u8]) -> Option<Frame> {
-    let (mut parts, mut meaning) = (Vec::new(), Meaning::Done);
+    let (mut parts, mut meaning, mut state) = (Vec::new(), Meaning::Done, String::new());
     loop {
         let (tag, body) = (*rest.split_off_first()?, &mut take_body(rest)?);
         match tag {
@@ -98,11 +115,16 @@ fn take_reply(rest: &mut &[u8]) -> Option<Frame> {
             b'E' => {
                 parts.push(format!("{}: {}", shown(field(body, b'S')?), shown(field(body, b'M')?)));
                 meaning = if is_outage(body) { Meaning::Unavailable } else { Meaning::Rejected };
+                state = field(body, b'C').map_or_default(shown);
             }
             _ => {}
         }
         if matches!(tag, b'Z' | b'A') || rest.is_empty() {
-            return Some(if parts.is_empty() { Frame::set_up() } else { Frame::new(parts.join(" "), meaning) });
+            return Some(if parts.is_empty() {
+                Frame::set_up()
+            } else {
+                Frame::new(parts.join(" "), meaning).with_status(state)
+            });
         }
     }
 }

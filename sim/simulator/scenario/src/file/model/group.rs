@@ -95,7 +95,8 @@ impl NodeGroup {
         let arguments = self.program.iter().flat_map(|it| &it.spec.args).map(String::as_str);
         let health = self.executable().and_then(|it| it.start.health.as_deref());
         let other = self.executable().and_then(|it| it.other_command.as_deref());
-        commands.chain(other).chain(self.setup()).chain(health).chain(arguments).collect()
+        let before = self.executable().and_then(|it| it.start.before_start.as_deref());
+        commands.chain(other).chain(before).chain(self.setup()).chain(health).chain(arguments).collect()
     }
 
     /// Whether the simulator takes steps on its nodes.
@@ -105,6 +106,16 @@ impl NodeGroup {
 
     pub(crate) fn is_executable_server(&self) -> bool {
         self.role.kind == RoleKind::System && self.executable().is_some()
+    }
+
+    /// The keys of its `[program.ROLE]` that have a type of their own.
+    pub(crate) fn program_options(&self) -> Option<&ProgramOptions> {
+        Some(&self.program.as_ref()?.options)
+    }
+
+    /// Whether the scenario accepts that its crashes lose what it has confirmed.
+    pub(crate) fn may_lose_data(&self) -> bool {
+        self.program_options().is_some_and(|it| it.durable == Some(false))
     }
 
     /// The shell command that prepares the disks of its nodes.

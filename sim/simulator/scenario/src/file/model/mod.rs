@@ -85,6 +85,8 @@ pub struct Scenario {
     pub(crate) steps: Option<Vec<ListedStep>>,
     /// Whether a program names an executable, or copies a file of this machine.
     pub(crate) names_files: bool,
+    /// Whether the file states `limits.liveness`, so that a later recovery is known to be too late.
+    pub(crate) states_liveness: bool,
     /// What the file `secrets` has.
     pub(crate) secrets: Option<Arc<super::secrets::Secrets>>,
     /// The results of its set-up commands, which its clones share.

@@ -234,7 +234,8 @@ impl Tested {
     /// Names what was not tested at all.
     fn omissions(&self) -> Vec<Caveat> {
         let mut findings = Vec::from_iter(self.unread.iter().cloned());
-        for (oracle, count) in self.counts() {
+        // A watch that cannot decide passes nothing to the oracles.
+        for (oracle, count) in self.counts().filter(|_| self.risk.doubt.is_none()) {
             if self.is_gap(count) {
                 findings.push(Caveat::Gap(count.tested_nothing(oracle)));
             } else if self.named && count.tested == 0 && count.promised > 0 {

@@ -107,7 +107,7 @@ pub fn certificate(
     table(console, certificate);
     if let Some((verdict, crashes)) = failure {
         let word = match verdict.blame() {
-            None | Some(Blame::Program) => console.paint(Tone::Bad, "NOT RECOVERED"),
+            None | Some(Blame::Program | Blame::Store) => console.paint(Tone::Bad, "NOT RECOVERED"),
             Some(_) => console.paint(Tone::Doubtful, "STOPPED"),
         };
         console.say(format!("{word}  first after {}:", counted(certificate.runs, "run")));

@@ -1,6 +1,6 @@
 //! A scenario while it is put together, and its text.
 
-use super::secrets::{self, Secrets};
+use super::secrets::Secrets;
 use std::collections::BTreeMap;
 use toml::Value;
 
@@ -20,6 +20,8 @@ const HOUR: u64 = 3_600;
 pub(super) struct Draft {
     pub roles: Vec<Role>,
     pub env: Vec<(String, String)>,
+    /// What nodes get in place of the project's `.env`.
+    pub dotenv: Vec<(String, String)>,
     pub secrets: Secrets,
     /// For each port that Compose publishes on this machine, the role and the port behind it.
     pub published: BTreeMap<u16, (String, u16)>,
@@ -37,11 +39,19 @@ pub(super) struct Role {
     entries: Vec<(String, Value)>,
     /// The comment above a key.
     comments: BTreeMap<&'static str, &'static str>,
+    /// Lines that the user may want, as comments.
+    proposals: String,
 }
 
 impl Role {
     pub fn new(name: &str) -> Role {
-        Role { name: name.to_owned(), count: 1, entries: Vec::new(), comments: BTreeMap::new() }
+        Role {
+            name: name.to_owned(),
+            count: 1,
+            entries: Vec::new(),
+            comments: BTreeMap::new(),
+            proposals: String::new(),
+        }
     }
 
     pub fn with(mut self, key: &str, value: impl Into<Value>) -> Role {
@@ -50,9 +60,12 @@ impl Role {
     }
 
     /// Puts a comment above a key.
-    pub fn because(mut self, key: &'static str, comment: &'static str) -> Role {
+    pub fn explain(&mut self, key: &'static str, comment: &'static str) {
         self.comments.insert(key, comment);
-        self
+    }
+
+    pub fn propose(&mut self, condition: &str, line: &str) {
+        self.proposals += &format!("# {condition}\n# {line}\n");
     }
 
     pub fn set(&mut self, key: &str, value: impl Into<Value>) {
@@ -70,9 +83,7 @@ impl Role {
 
     /// Sets an entry of a table such as `env`.
     pub fn set_in(&mut self, table: &str, name: &str, value: &str) {
-        // Unlike a value, a key cannot have several lines.
-        let name = if is_name(name) { name.to_owned() } else { serde_json::Value::from(name).to_string() };
-        self.set(&format!("{table}.{name}"), value);
+        self.set(&format!("{table}.{}", key(name)), value);
     }
 
     pub fn get(&self, key: &str) -> Option<&Value> {
@@ -99,12 +110,17 @@ impl Role {
             text.extend(self.comments.get(&**key).map(|comment| format!("# {comment}\n")));
             text += &format!("{key} = {value}\n");
         }
-        text
+        text + &self.proposals
     }
 }
 
 pub(super) fn is_name(name: &str) -> bool {
     !name.is_empty() && name.chars().all(|c| c.is_ascii_alphanumeric() || matches!(c, '-' | '_'))
+}
+
+/// Unlike a value, a key cannot have several lines.
+fn key(name: &str) -> String {
+    if is_name(name) { name.to_owned() } else { serde_json::Value::from(name).to_string() }
 }
 
 /// Text from another tool's file, whose braces are no placeholders.
@@ -136,7 +152,7 @@ impl Draft {
     pub fn add_test(&mut self, step: Option<&str>, received: Option<&(String, String)>) {
         if let Some(step) = step {
             let step = self.for_own_machine(step);
-            let step = self.secrets.hide_given("step", &step);
+            let step = self.secrets.hide_given(&step);
             self.add(Role::new(&self.client()).with("step", step));
         }
         let Some((name, command)) = received else { return };
@@ -145,7 +161,7 @@ impl Draft {
             self.roles.len() - 1
         });
         let command = if self.roles[index].has("image") { command.clone() } else { self.for_own_machine(command) };
-        let command = self.secrets.hide_given("received", &command);
+        let command = self.secrets.hide_given(&command);
         self.roles[index].set("finally.received", command);
     }
 
@@ -174,9 +190,6 @@ impl Draft {
     /// `now` is in seconds since 1970.
     pub fn text(&self, now: u64) -> String {
         let mut text = format!("project = \".\"\nseeds   = \"0..100\"\ndate    = \"{}\"\n", date(now));
-        if !self.secrets.is_empty() {
-            text += &format!("secrets = \"{}\"\n", secrets::FILE);
-        }
         text += FAULTS;
         for role in self.roles.iter().filter(|role| role.count > 1) {
             text += &format!("nodes.{} = {}\n", role.name, role.count);
@@ -189,6 +202,12 @@ impl Draft {
         }
         for (name, value) in &self.env {
             text += &format!("env.{name} = {}\n", Value::from(&**value));
+        }
+        if !self.dotenv.is_empty() {
+            text += "# Nodes get these in place of .env. Whatever may be a secret is invented.\n";
+        }
+        for (name, value) in &self.dotenv {
+            text += &format!("dotenv.{} = {}\n", key(name), Value::from(&**value));
         }
         text.extend(self.roles.iter().map(Role::text));
         if !self.roles.iter().any(|role| role.has("finally.received")) {

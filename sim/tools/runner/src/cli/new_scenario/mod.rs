@@ -1,18 +1,21 @@
 //! `stormproof new` in an existing project: writes a scenario from its Procfile, its Compose file or the given commands.
 //!
-//! `procfile`, `compose` and `services` each add roles to a `draft`, which becomes the file. `secrets` keeps passwords out of it.
+//! `procfile`, `compose` and `services` each add roles to a `draft`, which becomes the file. `secrets` and `dotenv` keep
+//! real passwords out of it, and `stores` adds what an operator would do for a database.
 
 #![allow(clippy::disallowed_methods, clippy::disallowed_types, reason = "the project belongs to whoever asks for it")]
 
 mod compose;
+mod dotenv;
 mod draft;
 mod procfile;
 mod secrets;
 mod services;
+mod stores;
 
 use super::{Error, Outcome, Session, files, write_file};
 use clap::Args;
-use draft::{Draft, Role, is_name};
+use draft::{Draft, Role, is_name, literal};
 use procfile::PROCFILE;
 use scenario::exit::Exit;
 use scenario::token::quoted_for_shell;
@@ -20,6 +23,7 @@ use scenario::{Scenario, program};
 use services::Service;
 use std::path::{Path, PathBuf};
 use std::time::SystemTime;
+use stores::Launch;
 
 #[derive(Args)]
 #[group(multiple = true, conflicts_with_all = ["is_async", "git", "copy", "source"])]
@@ -76,17 +80,16 @@ pub fn new_scenario(session: &mut Session<'_, '_>, folder: &Path, args: &Existin
     let check = || Scenario::parse(&shown, &text, session.registry).map(drop).map_err(Error::InvalidFile);
     // A mistake in a flag is corrected by running the command again, but one in a translation by editing the file.
     let is_translated = draft.roles.iter().any(|role| role.has("image"));
-    if !is_translated && draft.secrets.is_empty() {
+    if !is_translated {
         check()?;
     }
-    draft.secrets.write(folder)?;
     write_file(&path, text.as_bytes())?;
     let checked = if draft.preparations.is_empty() { check() } else { Ok(()) };
     let servers = draft.roles.iter().filter(|role| role.is_server());
     let names = Vec::from_iter(servers.map(|role| &*role.name)).join(", ");
     let console = &mut session.console;
     console.say(format!("made {shown}, in which each server has a machine and a host name of its own: {names}"));
-    for note in draft.notes.iter().chain(&draft.secrets.note()) {
+    for note in draft.notes.iter().map(String::as_str).chain(draft.secrets.note()) {
         console.say(note);
     }
     checked?;
@@ -105,6 +108,10 @@ fn make_draft(folder: &Path, args: &ExistingArgs) -> Result<Draft, Error> {
     let usual = compose::find(folder);
     let has_servers = folder.join(PROCFILE).exists() || !args.command.is_empty();
     let is_compose = !args.compose.is_empty() || usual.is_some() && !has_servers;
+    learn_given_secrets(&mut draft, args);
+    dotenv::read_examples(&mut draft, folder);
+    let file = folder.join(dotenv::FILE);
+    let variables = if is_compose || !file.is_file() { Vec::new() } else { dotenv::read(&mut draft, &file)? };
     if is_compose {
         compose::read(&mut draft, folder, &args.compose)?;
     } else {
@@ -113,8 +120,13 @@ fn make_draft(folder: &Path, args: &ExistingArgs) -> Result<Draft, Error> {
             usual.map(|name| format!("{name} was not read. To test its services instead, pass --compose {name}")),
         );
     }
+    for (name, value) in variables {
+        draft.env.retain(|(usual, _)| *usual != name);
+        let value = literal(&draft.secrets.value_of(&name, &value));
+        draft.dotenv.push((name, value));
+    }
     for (name, command) in &args.command {
-        let command = draft.secrets.hide_given(name, command);
+        let command = draft.secrets.hide_given(command);
         draft.add(Role::new(name).with("command", command));
     }
     let services = Vec::from_iter(Service::ALL.into_iter().filter(|it| args.with.contains(it)));
@@ -122,14 +134,31 @@ fn make_draft(folder: &Path, args: &ExistingArgs) -> Result<Draft, Error> {
     if !is_compose {
         procfile::order(&mut draft, &stores);
     }
+    for role in &mut draft.roles {
+        let command = procfile::command(role).to_owned();
+        draft.notes.extend(Launch::of_command(&command).and_then(|launch| launch.care_for(role)));
+    }
     if !draft.roles.iter().any(Role::is_server) {
         let help = "add a Procfile or a Compose file, or pass --command NAME=COMMAND";
         return Err(Error::usage(format!("there is no server to run: {help}")));
     }
     for (name, value) in &args.env {
-        let value = draft.secrets.hide_given(name, value);
+        let value = draft.secrets.hide_given(value);
         draft.set_env(name, &value);
     }
     draft.add_test(args.step.as_deref(), args.received.as_ref());
     Ok(draft)
+}
+
+/// A placeholder asks for a real secret, and stays.
+fn learn_given_secrets(draft: &mut Draft, args: &ExistingArgs) {
+    for (name, value) in args.env.iter().filter(|(_, value)| !value.contains("{{")) {
+        draft.secrets.learn_variable(name, value);
+    }
+    for (_, command) in args.command.iter().filter(|(_, command)| !command.contains("{{")) {
+        draft.secrets.learn(command);
+    }
+    for word in ["root", "admin", "password", "postgres", "redis", "guest"] {
+        draft.secrets.keep(word);
+    }
 }

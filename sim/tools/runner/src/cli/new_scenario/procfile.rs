@@ -1,7 +1,8 @@
 //! The processes of a Procfile, and the order in which they start.
 
-use super::draft::{Draft, Role, is_name, literal};
+use super::draft::{Draft, Role, is_name};
 use crate::cli::Error;
+use scenario::token::quoted_for_shell;
 use std::path::Path;
 use textio::input;
 
@@ -21,12 +22,10 @@ const APPLICATION_NAMES: &str =
 pub(super) fn read(draft: &mut Draft, folder: &Path) -> Result<(), Error> {
     // This is the first port of Foreman and Honcho. Each server has its own machine, so all can use it.
     draft.set_env("PORT", "5000");
-    if folder.join(".env").exists() {
-        let note = ".env is not copied, because it may hold secrets. Add what the nodes need as env.NAME = \"value\"";
-        draft.notes.push(note.to_owned());
-    }
     let path = folder.join(PROCFILE);
     let text = if path.exists() { input::read(&path).map_err(Error::usage)? } else { String::new() };
+    draft.secrets.add_public(&text);
+    draft.secrets.learn(&text);
     for (number, line) in
         (1..).zip(text.lines().map(str::trim)).filter(|(_, line)| !line.is_empty() && !line.starts_with('#'))
     {
@@ -38,7 +37,12 @@ pub(super) fn read(draft: &mut Draft, folder: &Path) -> Result<(), Error> {
         if draft.roles.iter().any(|role| role.name == name) {
             return Err(wrong(&format!("`{name}` is listed twice: rename or remove one")));
         }
-        draft.add(Role::new(name).with("command", literal(command)));
+        let mut role = Role::new(name).with("command", draft.secrets.hide(command));
+        // Heroku also starts a process again that has exited with 0. No database does that by itself.
+        if name != RELEASE && !is_store(&role) {
+            role.set("restart", "always");
+        }
+        draft.add(role);
     }
     Ok(())
 }
@@ -58,7 +62,7 @@ pub(super) fn order(draft: &mut Draft, services: &[&str]) {
     if stores.is_empty() {
         // The database must be a file, and nodes share none.
         for role in &mut draft.roles {
-            role.set("setup", command(&release));
+            role.set("setup", as_written(command(&release)));
         }
         return draft.notes.push(format!(
             "`{RELEASE}` is each server's `setup`, since none seems to be a database. If it needs one, pass --with"
@@ -77,7 +81,16 @@ fn depend(draft: &mut Draft, stores: &[&str], needed: &[&str]) {
     }
 }
 
-fn command(role: &Role) -> &str {
+/// A `setup` fails if any of its parts does, but a line of a Procfile only if its last one does.
+fn as_written(command: &str) -> String {
+    if command.contains([';', '|', '`', '(']) {
+        format!("sh -c {}", quoted_for_shell(command))
+    } else {
+        command.to_owned()
+    }
+}
+
+pub(super) fn command(role: &Role) -> &str {
     role.get("command").and_then(toml::Value::as_str).unwrap_or_default()
 }
 

@@ -49,11 +49,7 @@ fn postgres() -> Option<Role> {
                  END\n";
     let role = Role::new("postgres")
         .with("setup", setup)
-        .with("command", "rm -f /data/postmaster.pid; exec postgres -D /data")
-        .because(
-            "command",
-            "A power loss can leave an empty lock file, and PostgreSQL then waits for an operator to remove it.",
-        )
+        .with("command", "postgres -D /data")
         .with("health", "pg_isready")
         .with("env.PGHOST", "/tmp")
         .with("env.PGUSER", "postgres");
@@ -64,15 +60,8 @@ fn postgres() -> Option<Role> {
 }
 
 fn redis() -> Option<Role> {
-    let command = "redis-server --protected-mode no --appendonly yes --appendfsync always || \
-                   { echo y | redis-check-aof --fix appendonlydir/appendonly.aof.manifest; exit 1; }";
-    let role = Role::new("redis")
-        .with("command", command)
-        .because(
-            "command",
-            "A power loss can leave zeros at the end of the log. Redis then stops, and advises this repair.",
-        )
-        .with("health", "redis-cli -e ping");
+    let command = "redis-server --protected-mode no --appendonly yes --appendfsync always";
+    let role = Role::new("redis").with("command", command).with("health", "redis-cli -e ping");
     is_in_path("redis-server").then_some(role)
 }
 

@@ -17,6 +17,9 @@ pub(super) struct Project {
     pub services: BTreeMap<String, Service>,
     pub configs: BTreeMap<String, Source>,
     pub secrets: BTreeMap<String, Source>,
+    /// What all its files say, without the values from `.env` and the shell. An old Compose cannot tell that.
+    #[serde(skip)]
+    pub as_written: String,
 }
 
 #[derive(Deserialize, Default)]
@@ -156,6 +159,11 @@ pub(super) fn load(folder: &Path, files: &[PathBuf]) -> Result<(Project, Vec<Str
     };
     let (json, warnings) = config(&["--format", "json"])?;
     let mut project = Project::parse(&json)?;
+    let as_written = config(&["--no-interpolate", "--no-env-resolution", "--format", "json"]);
+    // One that has ignored those flags has printed the secrets again.
+    project.as_written =
+        as_written.ok().map(|(it, _)| it).filter(|it| *it != json || !folder.join(".env").exists()).unwrap_or_default();
+    project.as_written = project.as_written.replace("\\n", " ");
     let sources = project.configs.values_mut().chain(project.secrets.values_mut());
     for source in sources.filter(|source| source.content.is_none()) {
         let Some(name) = &source.environment else { continue };

@@ -7,7 +7,7 @@ mod service;
 mod tests;
 
 use super::draft::Draft;
-use super::secrets::{Secrets, is_secret};
+use super::secrets::Secrets;
 use crate::cli::Error;
 use config::{Project, Service};
 use contract::program::Image;
@@ -37,11 +37,11 @@ pub(super) fn read(draft: &mut Draft, folder: &Path, files: &[PathBuf]) -> Resul
     let (folder, whole_files) = (real(folder)?, files.iter().map(|it| real(it)).collect::<Result<Vec<_>, _>>()?);
     let (project, warnings) = config::load(&folder, &whole_files)?;
     draft.notes.extend(warnings.iter().map(|warning| format!("Compose warns: {warning}")));
-    draft.secrets = Secrets::new(&folder, &source)?;
+    draft.secrets.add_public(&source);
+    draft.secrets.add_public(&project.as_written);
     let mut stack = Stack::new(&project, &folder, &source);
     stack.open_images(draft, files);
-    stack.translate(draft);
-    Ok(())
+    stack.translate(draft)
 }
 
 /// What the translation of one service must know about all.
@@ -120,10 +120,10 @@ impl<'a> Stack<'a> {
         }
     }
 
-    fn translate(&self, draft: &mut Draft) {
+    fn translate(&self, draft: &mut Draft) -> Result<(), Error> {
         self.learn_secrets(&mut draft.secrets);
         for (name, service) in self.services() {
-            let role = Translation::of(self, draft, name, service);
+            let role = Translation::of(self, draft, name, service)?;
             draft.add(role);
         }
         for (name, _) in
@@ -132,23 +132,17 @@ impl<'a> Stack<'a> {
             draft.notes.push(format!("`{name}` is left out, because it has no image"));
         }
         draft.notes.extend(mounts::shared(self));
+        Ok(())
     }
 
     fn learn_secrets(&self, secrets: &mut Secrets) {
         for (name, service) in self.services() {
-            secrets.learn(name, &service.words().join(" "), false);
+            secrets.learn(&service.words().join(" "));
             for (name, value) in service.variables() {
-                secrets.learn(name, value, true);
+                secrets.learn_variable(name, value);
             }
-        }
-        for (name, service) in self.services() {
-            let image = self.image_name(name, service);
-            let ordinary = service
-                .variables()
-                .filter(|(name, _)| ["USER", "USERNAME", "DB", "DATABASE", "NAME"].iter().any(|it| name.ends_with(it)));
-            let ordinary = ordinary.filter(|(name, value)| !is_secret(name, value)).map(|(_, value)| &**value);
-            for word in ordinary.chain(image.split(['/', ':'])).chain([name, "root", "admin", "password"]) {
-                secrets.forget(word);
+            for word in self.image_name(name, service).split(['/', ':']).chain([name]) {
+                secrets.keep(word);
             }
         }
     }

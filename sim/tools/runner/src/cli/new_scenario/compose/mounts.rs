@@ -1,18 +1,22 @@
 //! The bind mounts, volumes, configs and secrets of a service.
 
 use super::Stack;
-use super::config::{Grant, Service, Source, Volume};
-use crate::cli::new_scenario::draft::{Draft, Role};
+use super::config::{Grant, Project, Service, Source, Volume};
+use crate::cli::Error;
+use crate::cli::new_scenario::dotenv;
+use crate::cli::new_scenario::draft::{Draft, Role, literal};
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Component, Path, PathBuf};
+use textio::input;
 
+const SECRETS: &str = "/run/secrets";
 /// Every node has its own of these.
 const OF_THE_NODE: [&str; 5] = ["/proc", "/sys", "/dev", "/etc/localtime", "/etc/timezone"];
 /// A folder with one of these holds what a database has written on this machine.
 const DATABASE_FILES: [&str; 7] =
     ["PG_VERSION", "pgdata/PG_VERSION", "dump.rdb", "appendonlydir", "appendonly.aof", "ibdata1", "WiredTiger"];
 
-pub(super) fn add(stack: &Stack<'_>, draft: &mut Draft, service: &Service, role: &mut Role) {
+pub(super) fn add(stack: &Stack<'_>, draft: &mut Draft, service: &Service, role: &mut Role) -> Result<(), Error> {
     let tmpfs = service.tmpfs.iter().filter_map(|it| it.split(':').next());
     let mut folders = BTreeSet::from_iter(tmpfs.map(str::to_owned));
     let mut binds = Vec::new();
@@ -33,28 +37,35 @@ pub(super) fn add(stack: &Stack<'_>, draft: &mut Draft, service: &Service, role:
     }
     folders.retain(|it| !OF_THE_NODE.iter().any(|own| Path::new(it).starts_with(own)));
     for (target, source) in binds {
-        mount_around(stack, role, target, source, &folders);
+        mount_around(stack, draft, role, target, source, &folders)?;
     }
-    for (grants, sources, home) in
-        [(&service.configs, &stack.project.configs, "/"), (&service.secrets, &stack.project.secrets, "/run/secrets")]
-    {
+    add_grants(stack, draft, service, role);
+    role.set_list("volumes", folders);
+    Ok(())
+}
+
+fn add_grants(stack: &Stack<'_>, draft: &mut Draft, service: &Service, role: &mut Role) {
+    let Project { configs, secrets, .. } = stack.project;
+    for (grants, sources, home) in [(&service.configs, configs, "/"), (&service.secrets, secrets, SECRETS)] {
         for Grant { source: name, target } in grants {
             let target = Path::new(home).join(target.as_ref().unwrap_or(name)).to_string_lossy().into_owned();
+            let mut note = |why: &str| draft.notes.push(format!("`{}` does not get {target}, {why}", role.name));
             match sources.get(name) {
+                Some(Source { file: Some(file), .. }) if home == SECRETS => match input::read(file) {
+                    Ok(text) if !text.contains("-----BEGIN") => {
+                        role.set_in("files", &target, &literal(&draft.secrets.invent(&text)))
+                    }
+                    _ => note("because no valid one can be invented. Add one that is only for tests to its `mounts`"),
+                },
                 Some(Source { file: Some(file), .. }) => role.set_in("mounts", &target, &shown(stack, file.as_ref())),
-                Some(Source { content: Some(value), environment: Some(variable), .. }) => {
-                    role.set_in("files", &target, &draft.secrets.placeholder(variable, value));
+                Some(Source { content: Some(value), environment: Some(_), .. }) => {
+                    role.set_in("files", &target, &literal(&draft.secrets.invent(value)));
                 }
-                Some(Source { content: Some(text), .. }) => {
-                    role.set_in("files", &target, &draft.secrets.hide(name, text));
-                }
-                _ => draft
-                    .notes
-                    .push(format!("`{}` does not get {target}, whose contents Compose does not know", role.name)),
+                Some(Source { content: Some(text), .. }) => role.set_in("files", &target, &draft.secrets.hide(text)),
+                _ => note("whose contents Compose does not know"),
             }
         }
     }
-    role.set_list("volumes", folders);
 }
 
 /// What the source of a bind mount is.
@@ -92,17 +103,31 @@ impl Bind {
 }
 
 /// Mounts a folder, but for the volumes inside it. Those show the image's files, as is usual for `node_modules`.
-fn mount_around(stack: &Stack<'_>, role: &mut Role, target: &Path, source: &Path, volumes: &BTreeSet<String>) {
-    let mut inside = volumes.iter().map(Path::new).filter(|volume| volume.starts_with(target)).peekable();
-    if inside.peek().is_none() || !source.is_dir() {
-        return role.set_in("mounts", &target.to_string_lossy(), &shown(stack, source));
+/// A file such as `.env` gets a stand-in.
+fn mount_around(
+    stack: &Stack<'_>,
+    draft: &mut Draft,
+    role: &mut Role,
+    target: &Path,
+    source: &Path,
+    volumes: &BTreeSet<String>,
+) -> Result<(), Error> {
+    if dotenv::is_one(source) {
+        role.set_in("files", &target.to_string_lossy(), &dotenv::stand_in(draft, source)?);
+        return Ok(());
+    }
+    let is_split = source.is_dir() && volumes.iter().any(|volume| Path::new(volume).starts_with(target));
+    if !is_split {
+        role.set_in("mounts", &target.to_string_lossy(), &shown(stack, source));
     }
     let names = BTreeSet::from_iter(source.read_dir().into_iter().flatten().flatten().map(|entry| entry.file_name()));
     for name in names.iter().filter(|name| *name != ".git" && *name != ".stormproof" && source.join(name).exists()) {
-        if !volumes.iter().any(|volume| Path::new(volume) == target.join(name)) {
-            mount_around(stack, role, &target.join(name), &source.join(name), volumes);
+        let (target, source) = (target.join(name), source.join(name));
+        if (is_split || dotenv::is_one(&source)) && !volumes.iter().any(|volume| Path::new(volume) == target) {
+            mount_around(stack, draft, role, &target, &source, volumes)?;
         }
     }
+    Ok(())
 }
 
 /// Compose makes every path absolute, but the scenario must work in another checkout.

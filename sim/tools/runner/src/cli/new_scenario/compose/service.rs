@@ -2,7 +2,9 @@
 
 use super::config::Service;
 use super::{Stack, mounts};
-use crate::cli::new_scenario::draft::{Draft, Role};
+use crate::cli::Error;
+use crate::cli::new_scenario::draft::{Draft, Role, literal};
+use crate::cli::new_scenario::stores::Launch;
 use scenario::token::quoted_for_shell;
 use std::collections::BTreeSet;
 
@@ -21,19 +23,19 @@ pub(super) struct Translation<'a> {
 }
 
 impl<'a> Translation<'a> {
-    pub fn of(stack: &'a Stack<'a>, draft: &'a mut Draft, name: &'a str, service: &'a Service) -> Role {
+    pub fn of(stack: &'a Stack<'a>, draft: &'a mut Draft, name: &'a str, service: &'a Service) -> Result<Role, Error> {
         let role = Role::new(&stack.roles[name]).with("image", stack.image_name(name, service));
         let mut translation = Translation { stack, draft, name, service, role };
         translation.program();
         translation.start();
         translation.names();
         for (name, value) in service.variables() {
-            translation.role.set_in("env", name, &translation.draft.secrets.hide_variable(name, value));
+            translation.role.set_in("env", name, &literal(&translation.draft.secrets.value_of(name, value)));
         }
-        mounts::add(stack, translation.draft, service, &mut translation.role);
+        mounts::add(stack, translation.draft, service, &mut translation.role)?;
         translation.note_omissions();
-        translation.note_redis();
-        translation.role
+        translation.care_for_store();
+        Ok(translation.role)
     }
 
     fn note(&mut self, note: &str) {
@@ -43,7 +45,7 @@ impl<'a> Translation<'a> {
     fn program(&mut self) {
         let Service { entrypoint, user, working_dir, stop_signal, .. } = self.service;
         let mut words = self.service.words();
-        let mut hidden = self.draft.secrets.hide_arguments(self.name, &words);
+        let mut hidden = self.draft.secrets.hide_arguments(&words);
         // An empty entry point removes the image's, and then the command names the program.
         if entrypoint.is_some() && !words.is_empty() {
             self.role.set("path", words.remove(0));
@@ -62,6 +64,9 @@ impl<'a> Translation<'a> {
             self.role.set("once", true);
         } else {
             self.role.count = self.service.replicas();
+            if matches!(self.service.restart.as_deref(), Some("always" | "unless-stopped")) {
+                self.role.set("restart", "always");
+            }
             if let Some(health) = self.health() {
                 self.role.set("health", health);
             }
@@ -98,16 +103,14 @@ impl<'a> Translation<'a> {
             _ if image_has_one && !is_off => return None,
             _ => return self.usual_health().or(image_has_one.then_some("true")).map(str::to_owned),
         };
-        Some(self.draft.secrets.hide(self.name, &command))
+        Some(self.draft.secrets.hide(&command))
     }
 
     /// The first start of these takes long, and is not over until they listen on the network.
     fn usual_health(&self) -> Option<&'static str> {
         let command = self.service.command.as_deref().unwrap_or_default();
         let has_other_port = command.iter().any(|word| word == "-p" || word.contains("port"));
-        let is_postgres =
-            self.is_image(&["postgres", "postgis", "pgvector", "timescaledb"]) && self.runs(&["postgres"]);
-        (is_postgres && !has_other_port).then_some("pg_isready -h 127.0.0.1")
+        (self.store() == Some("postgres") && !has_other_port).then_some("pg_isready -h 127.0.0.1")
     }
 
     fn is_image(&self, names: &[&str]) -> bool {
@@ -143,22 +146,29 @@ impl<'a> Translation<'a> {
         }
     }
 
-    /// Such a loss would be the first failure, and hide the application's own.
-    fn note_redis(&mut self) {
-        let programs = ["redis-server", "valkey-server"];
-        let words = self.service.words().join(" ");
-        let is_redis =
-            programs.iter().any(|it| words.contains(it)) || self.is_image(&["redis", "valkey"]) && self.runs(&programs);
-        let variables = self.service.variables().map(|(_, value)| value.clone());
-        let settings = Vec::from_iter(variables.chain([words])).join(" ").replace(['"', '\''], "");
-        let remedy = "or give its role `faults = false`";
-        if !is_redis || settings.contains(".conf") {
-            return;
-        }
-        if !settings.contains("appendonly yes") {
-            self.note(&format!("has no `appendonly`, so a crash loses its data. If that matters, add --appendonly yes --appendfsync always, {remedy}"));
-        } else if !settings.contains("appendfsync always") {
-            self.note(&format!("syncs once a second, so a power loss takes its last writes. If that matters, add --appendfsync always, {remedy}"));
-        }
+    /// The well-known database that it runs.
+    fn store(&self) -> Option<&'static str> {
+        let images: [(&[&str], _); 3] = [
+            (&["postgres", "postgis", "pgvector", "timescaledb"], "postgres"),
+            (&["redis"], "redis-server"),
+            (&["valkey"], "valkey-server"),
+        ];
+        images.into_iter().find(|(names, program)| self.is_image(names) && self.runs(&[program])).map(|it| it.1)
+    }
+
+    fn care_for_store(&mut self) {
+        let command = self.service.words().join(" ");
+        let script = self.service.words().last().cloned().unwrap_or_default();
+        let named = Launch::of_command(&command).or_else(|| Launch::of_command(&script)).map(|it| it.program);
+        // An image that is built on the official one has this variable, whatever it is called.
+        let image = self.stack.images.get(self.name);
+        let is_postgres =
+            image.is_some_and(|it| it.env.iter().any(|it| it.starts_with("PGDATA="))) && self.runs(&["postgres"]);
+        let program = self.store().or(named).or(is_postgres.then_some("postgres"));
+        let Some(program) = program.filter(|_| self.role.is_server()) else { return };
+        let settings = Vec::from_iter(self.service.variables().map(|(_, value)| &**value).chain([&*command])).join(" ");
+        let words = settings.split_whitespace().map(|word| word.trim_matches(['"', '\'']).to_owned()).collect();
+        let launch = Launch { program, words, has_shell: image.is_none_or(|it| scenario::file::has_shell(it)) };
+        self.draft.notes.extend(launch.care_for(&mut self.role));
     }
 }

@@ -3,16 +3,16 @@
 //! The engine asks for rounds of them, during the faults and long afterwards. A worker may still be catching up, and a
 //! queue may deliver a job again, so the oracles hear only of the last round.
 
+mod decision;
+
 use super::lateness::Lateness;
-use super::listing::{List, Listing, is_part_of, joined};
+use super::listing::{List, Listing, joined};
 use super::ticks::WakingTimes;
 use crate::file::Scenario;
 use crate::programs::node_logs::node_of;
 use contract::plan::Plan;
 use contract::program::{Main, Ticks};
 use contract::{Duration, Observed, ProcessId, Time, Value};
-use oracles::delivery::Fact;
-use oracles::{Assertion, Facts};
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
 
@@ -37,6 +37,10 @@ pub(crate) struct FinalChecks {
     idle: BTreeSet<ProcessId>,
     listings: BTreeMap<&'static str, Listing>,
     acknowledged: BTreeMap<Value, Time>,
+    /// When each step was first sent.
+    sent_at: BTreeMap<Value, Time>,
+    /// The steps that a store with `durable = false` may have lost, each with its role.
+    forgiven: BTreeMap<Value, &'static str>,
     /// The output of a command is text, but a client program may have reported numbers.
     sent: BTreeMap<String, Value>,
     allows_duplicates: bool,
@@ -67,6 +71,8 @@ struct Checker {
     has_passed: bool,
     /// Its last failure before it first passed after the faults.
     early_failure: Option<Observed>,
+    /// Its last failure after `limits.liveness`, and how long after the faults or a step that was.
+    overdue_failure: Option<(Observed, Duration)>,
 }
 
 impl Checker {
@@ -94,7 +100,10 @@ impl FinalChecks {
                 continue;
             }
             checks.timeout = checks.timeout.max(application.timeout);
-            checks.listings.extend(application.lists_received().then(|| (group.role.name, Listing::default())));
+            if application.lists_received() {
+                checks.listings.entry(group.role.name).or_default().expires =
+                    group.program_options().and_then(|it| it.expires);
+            }
             for process in (0..plan.processes.len() as u32).map(ProcessId) {
                 let node = node_of(plan, process);
                 if node.role == group.role.name {
@@ -107,6 +116,7 @@ impl FinalChecks {
                         latest: None,
                         has_passed: false,
                         early_failure: None,
+                        overdue_failure: None,
                     };
                     checks.checkers.insert(process, checker);
                 }
@@ -122,6 +132,11 @@ impl FinalChecks {
 
     pub fn has_lists(&self) -> bool {
         !self.listings.is_empty()
+    }
+
+    /// Whether the latest round has got all lists.
+    pub fn has_whole_lists(&self) -> bool {
+        self.checkers.values().all(|checker| !checker.lists_received || checker.lines().is_some())
     }
 
     pub fn runs_on(&self, process: ProcessId) -> bool {
@@ -153,11 +168,9 @@ impl FinalChecks {
             }
             ("workload.done", ..) if !self.idle.contains(&seen.process) => self.has_clients = true,
             ("delivery.acked", Some(message), _) => _ = self.acknowledged.entry(message.clone()).or_insert(seen.at),
-            ("delivery.sent", Some(message @ Value::Number(number)), _) => {
-                _ = self.sent.insert(number.to_string(), message.clone());
-            }
-            ("delivery.sent", Some(message @ Value::Text(text)), _) => {
-                _ = self.sent.insert(text.clone(), message.clone());
+            ("delivery.sent", Some(message @ (Value::Number(_) | Value::Text(_))), _) => {
+                self.sent.insert(text_of(message).map_or_else(|| message.to_string(), str::to_owned), message.clone());
+                self.sent_at.entry(message.clone()).or_insert(seen.at);
             }
             _ => {}
         }
@@ -212,20 +225,24 @@ impl FinalChecks {
         if self.checkers_of(role).any(|checker| checker.lines().is_none()) {
             return Standing::Open;
         }
-        let all = self.received(role);
-        let ids = BTreeSet::from_iter(all.iter().map(|(_, id)| (*id).clone()));
+        let mut all = Vec::from_iter(self.received(role).into_iter().map(|(_, id)| id));
+        all.retain(|id| !self.forgiven.contains_key(*id));
+        let ids = BTreeSet::from_iter(all.iter().copied().cloned());
         let is_wrong = (ids.len() < all.len() && !self.allows_duplicates) || self.foreign_line(role).is_some();
         if !is_healed {
-            self.listed_under_faults = Some(ids.iter().filter(|id| self.acknowledged.contains_key(id)).count());
+            let ids = BTreeSet::from_iter(self.received(role).into_iter().map(|(_, id)| id));
+            self.listed_under_faults = Some(ids.into_iter().filter(|id| self.acknowledged.contains_key(id)).count());
         }
         let listing = self.listings.get_mut(role).expect("the role has a list");
-        if listing.add(ids, now, is_healed) {
+        listing.forget(self.forgiven.keys());
+        if listing.add(ids, now, is_healed, &self.sent_at) {
             self.news_at = now;
         }
         let listed = if is_healed { &listing.since_healing } else { &listing.latest };
-        match is_wrong {
+        let is_settled = |id| listed.contains(id) || listing.has_outlived(id) || self.forgiven.contains_key(id);
+        match is_wrong || (listing.repeated().next().is_some() && !self.allows_duplicates) {
             true => Standing::Wrong,
-            false if self.acknowledged.keys().all(|id| listed.contains(id)) => Standing::Complete,
+            false if self.acknowledged.keys().all(is_settled) => Standing::Complete,
             false => Standing::Open,
         }
     }
@@ -274,40 +291,6 @@ impl FinalChecks {
         self.listings.values().map(|listing| listing.vanished().count()).sum()
     }
 
-    /// Returns the facts of the last round. If `accepts_relapses`, whatever once held after the faults counts.
-    pub fn decide(&mut self, now: Time, accepts_relapses: bool) -> Vec<Observed> {
-        let mut facts = Vec::new();
-        let mut state = |checker: &Checker, fact: contract::Fact| {
-            facts.extend(checker.latest.as_ref().map(|latest| Observed { at: now, mark: fact, ..*latest }));
-        };
-        let counts = |it: &&Checker| !(accepts_relapses && it.has_relapsed());
-        for checker in self.checkers.values().filter(counts).filter(|it| !it.lists_received || it.lines().is_none()) {
-            state(checker, assertion(checker));
-        }
-        for (role, listing) in &self.listings {
-            let first = self.checkers_of(role).next().expect("a list has a node");
-            let mut received = self.received(role);
-            let listed = BTreeSet::from_iter(received.iter().map(|(_, id)| *id));
-            let expired = listing.since_healing.iter().filter(|id| accepts_relapses && !listed.contains(id));
-            received.extend(expired.map(|id| (first, id)));
-            let consumer = || Value::from(*role);
-            state(first, Fact::Draining { consumer: consumer() }.into_fact());
-            for (checker, message) in received {
-                state(checker, Fact::Received { consumer: consumer(), message: message.clone() }.into_fact());
-            }
-            state(first, Fact::Drained { consumer: consumer() }.into_fact());
-        }
-        for checker in self.periodic_jobs() {
-            state(checker, self.assert_ticks(checker));
-        }
-        // The oracle `convergence` waits for a first client, and a scenario with checks needs none.
-        if let Some(checker) = self.checkers.values().next().filter(|_| !self.has_clients) {
-            state(checker, contract::Fact::new("workload.done"));
-        }
-        self.is_decided = true;
-        facts
-    }
-
     /// Whether it has passed lists of ids to the oracles.
     pub fn has_listed(&self) -> bool {
         self.is_decided && self.has_lists()
@@ -331,13 +314,55 @@ impl FinalChecks {
     /// Whether the latest lists have all ids that were acknowledged from this time on.
     pub fn has_listed_all_since(&self, time: Time) -> bool {
         let mut ids = self.acknowledged.iter().filter(|(_, at)| **at >= time);
-        ids.all(|(id, _)| self.listings.values().all(|listing| listing.latest.contains(id)))
+        ids.all(|(id, _)| self.listings.values().all(|it| it.latest.contains(id) || self.is_excused(it, id)))
     }
 
     /// The acknowledged steps that some list has lacked ever since the faults.
     pub fn missing(&self) -> Vec<u64> {
-        let is_missing = |id: &&Value| self.listings.values().any(|listing| !listing.since_healing.contains(*id));
+        let is_missing =
+            |id: &&Value| self.listings.values().any(|it| !it.since_healing.contains(*id) && !self.is_excused(it, id));
         self.acknowledged.keys().filter(is_missing).filter_map(step_id).collect()
+    }
+
+    fn is_excused(&self, listing: &Listing, id: &Value) -> bool {
+        listing.has_outlived(id) || self.forgiven.contains_key(id)
+    }
+
+    /// Whether a step has taken effect that was sent after a missing one was acknowledged. That waits for no schedule.
+    pub fn is_any_overtaken(&self) -> bool {
+        let missing = self.missing();
+        let acknowledged =
+            self.acknowledged.iter().filter(|(id, _)| step_id(id).is_some_and(|id| missing.contains(&id)));
+        let listed = self.listings.values().flat_map(|listing| &listing.since_healing);
+        let (first, last) = (acknowledged.map(|(_, at)| at).min(), listed.filter_map(|id| self.sent_at.get(id)).max());
+        first.zip(last).is_some_and(|(acknowledged, sent)| sent > acknowledged)
+    }
+
+    /// The least of the keys `expires`.
+    pub fn expiry(&self) -> Option<Duration> {
+        self.listings.values().filter_map(|listing| listing.expires).min()
+    }
+
+    /// Learns that the nodes have slept from their latest round to this time.
+    pub fn note_leap(&mut self, landing: Time) {
+        self.listings.values_mut().for_each(|listing| listing.woke_at = landing);
+    }
+
+    /// Learns that the latest round has come this long after the faults or a step, and later than they may take.
+    pub fn note_overdue_round(&mut self, time: Duration) {
+        for checker in self.checkers.values_mut().filter(|it| !it.lists_received && it.lines().is_none()) {
+            checker.overdue_failure = checker.latest.clone().map(|failure| (failure, time));
+        }
+    }
+
+    /// `store` names the role that may have lost the step with an id, which was sent at some time.
+    pub fn forgive(&mut self, store: impl Fn(u64, Time) -> Option<&'static str>) {
+        for (id, sent) in &self.sent_at {
+            if !self.forgiven.contains_key(id) {
+                self.forgiven
+                    .extend(step_id(id).and_then(|number| store(number, *sent)).map(|role| (id.clone(), role)));
+            }
+        }
     }
 
     /// The steps in the latest lists.
@@ -355,74 +380,12 @@ impl FinalChecks {
         self.waking_times.spans.push(span);
     }
 
-    /// Names a periodic job that the watch has not tested.
-    pub fn doubt_about_ticks(&self) -> Option<String> {
-        let is_untested = |it: &&Checker| it.ticks.is_some_and(|ticks| self.waking_times.due(ticks).next().is_none());
-        let role = self.periodic_jobs().find(is_untested)?.role;
-        Some(format!(
-            "no tick of the periodic job of {role} came during the watch: raise `limits.watch`, or set `date`"
-        ))
-    }
-
-    /// The first node of each role whose `finally.ticks` has printed its lists.
-    fn periodic_jobs(&self) -> impl Iterator<Item = &Checker> {
-        let roles = BTreeSet::from_iter(self.checkers.values().filter(|it| it.ticks.is_some()).map(|it| it.role));
-        let listed = roles.into_iter().filter(|role| self.checkers_of(role).all(|it| it.lines().is_some()));
-        listed.filter_map(|role| self.checkers_of(role).next())
-    }
-
-    fn assert_ticks(&self, checker: &Checker) -> contract::Fact {
-        let lines = self.received(checker.role).into_iter().filter_map(|(_, line)| text_of(line));
-        let mistake = checker.ticks.and_then(|ticks| self.waking_times.check(ticks, lines).err());
-        let message = format!("the periodic job of {} runs once for each tick", checker.role);
-        let fact = Assertion::Always { message, condition: mistake.is_none() }.into_fact();
-        let Some(mistake) = mistake else { return fact };
-        fact.with("details", mistake.details)
-            .with("shape", format!("`finally.ticks` of {}: {}", checker.role, mistake.shape))
-    }
-
     pub fn lateness(&self, usual: Duration) -> Lateness {
         let mut lateness = Lateness::default();
         for listing in self.listings.values() {
             listing.add_lateness(&self.acknowledged, usual, &mut lateness);
         }
         lateness
-    }
-
-    /// Names each plain `finally` that passed only when it was repeated.
-    pub fn early_failures(&self) -> impl Iterator<Item = String> {
-        self.checkers.values().filter(|it| it.has_passed && !it.lists_received).filter_map(|checker| {
-            let failure = checker.early_failure.as_ref()?;
-            Some(format!("`finally` of {} failed at {} ({}), and passed later", checker.role, failure.at, why(failure)))
-        })
-    }
-
-    /// After the decision, a sign that the command for `received` is wrong, and not the application.
-    pub fn complaint(&self) -> Option<String> {
-        self.listings.keys().filter(|_| self.is_decided).find_map(|role| {
-            let lists = Vec::from_iter(self.checkers_of(role).map(|checker| self.list(checker)));
-            let is_same = |list: &List<'_, _>| list.ids.len() == lists[0].ids.len() && is_part_of(&list.ids, &lists[0].ids);
-            if self.checkers_of(role).any(|checker| checker.lines().is_none() && !checker.has_passed) {
-                Some("`finally.received` fails".to_owned())
-            } else if let Some(line) = self.foreign_line(role) {
-                Some(format!(
-                    "`finally.received` must print only the ids of steps, one on each line, but prints {line}; \
-                     also look for old data in the project"
-                ))
-            } else if self.listings[role].is_empty() && self.checkers_of(role).any(|checker| checker.is_outside) {
-                Some(format!(
-                    "no request with the id of a step has taken effect at {role}: call it at http://{role} with the id in \
-                     plain text, or name the requests that take effect, as in outside = \"GET /charge\""
-                ))
-            } else if self.listings[role].is_empty() {
-                Some("`finally.received` prints nothing, so no step has taken effect".to_owned())
-            } else {
-                (lists.len() > 1 && !lists[0].is_remote && lists.iter().all(is_same)).then(|| format!(
-                    "`finally.received` prints the same ids on all nodes of {role}: either each of them does every job, \
-                     or they hold copies of one list, and the command belongs on a role with one node"
-                ))
-            }
-        })
     }
 
     fn checkers_of<'a>(&'a self, role: &'a str) -> impl Iterator<Item = &'a Checker> {
@@ -460,16 +423,4 @@ fn step_id(id: &Value) -> Option<u64> {
 
 fn why(failure: &Observed) -> &str {
     failure.mark.text("why").unwrap_or_default()
-}
-
-fn assertion(checker: &Checker) -> contract::Fact {
-    let message = format!("`finally` of {} passes", checker.role);
-    let fact = Assertion::Always { message, condition: checker.lines().is_some() }.into_fact();
-    let text = |name| checker.latest.as_ref().and_then(|latest| latest.mark.text(name));
-    match text("why").zip(text("shape")) {
-        Some((why, shape)) => {
-            fact.with("details", why).with("shape", format!("`finally` of {} fails: {shape}", checker.role))
-        }
-        None => fact,
-    }
 }
