@@ -34,6 +34,10 @@ bench/first-failures: ## Prints the processor seconds to the first failure of fl
 	$(if $(BEFORE),,mkdir -p $(RELEASED) && git archive $(RELEASE) | tar -x -C $(RELEASED) && cd $(RELEASED) && cargo build --profile cli --locked --target-dir target -p stormproof --features cli)
 	python3 -B tests/programs/first_failures.py $(or $(PROGRAM),$(TARGET)/cli/stormproof) $(or $(BEFORE),$(RELEASED)/target/cli/stormproof) $(CASES) $(FLAGS)
 
+bench/verdicts: ## Sweeps generated applications, and prints the false alarms, false passes and requests for a declaration. PROGRAM names a built program, and APPLICATIONS (0..100) their seeds.
+	$(if $(PROGRAM),,cargo build --profile cli --locked -p stormproof --features cli)
+	cargo run --quiet --locked -p stormproof-verdicts --example generated -- $(or $(PROGRAM),$(TARGET)/cli/stormproof) $(or $(APPLICATIONS),0..100)
+
 bench/reproductions: ## Shrinks three failing seeds of each planted defect, and checks that each file fails with the defect and passes without it.
 	cargo run --quiet $(RELEASE_TESTS) --example reproductions
 

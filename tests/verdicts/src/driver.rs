@@ -2,6 +2,7 @@
 
 use crate::agreement::disagreements;
 use crate::case::{Command, Source, merge, wrong_words};
+use crate::generated::{self, Application, Trial, Verdict};
 use crate::sandbox::Sandbox;
 use crate::shared::Shared;
 use anyhow::{Context, Result, ensure};
@@ -11,6 +12,10 @@ use toml::Table;
 
 /// The file that a command reads if it names none.
 const SCENARIO: &str = "stormproof.toml";
+/// The generated applications that count as cases, and the seeds that each is swept with.
+const GENERATED: &str = "generated/";
+const GENERATED_SEEDS: std::ops::Range<u64> = 0..6;
+const SWEPT_SEEDS: u64 = 6;
 
 /// Runs cases with one program.
 pub struct Driver {
@@ -32,14 +37,28 @@ impl Driver {
             let cases = entries(&package.join("cases").join(&subject))?;
             names.extend(cases.iter().map(|case| format!("{subject}/{case}")));
         }
+        names.extend(GENERATED_SEEDS.map(|seed| format!("{GENERATED}{seed}")));
         names.sort();
         Ok(names)
+    }
+
+    /// Sweeps a generated application with this many seeds.
+    pub fn try_generated(&self, application: &Application, seeds: u64) -> Result<Trial> {
+        let sandbox = Sandbox::empty(&self.program)?;
+        self.shared.install("orders.c", &sandbox.folder())?;
+        generated::try_out(&sandbox, application, seeds)
     }
 
     /// Runs all commands of a case. The error has every complaint, with its file and line.
     ///
     /// Runs nothing if this machine `lacks` a program that the case needs.
     pub fn run(&self, name: &str, lacks: fn(&str) -> bool) -> Result<()> {
+        if let Some(seed) = name.strip_prefix(GENERATED) {
+            let application = Application::draw(seed.parse()?);
+            let Trial { verdict, output, .. } = self.try_generated(&application, SWEPT_SEEDS)?;
+            ensure!(verdict == Verdict::Right, "{verdict:?}: {application}\n{output}");
+            return Ok(());
+        }
         let folder = self.cases.join(name);
         let path = folder.join("case.toml").display().to_string();
         let source = Source { text: fs::read_to_string(&path).with_context(|| path.clone())?, path };

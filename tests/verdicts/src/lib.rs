@@ -4,6 +4,7 @@
 mod agreement;
 mod case;
 mod driver;
+pub mod generated;
 mod sandbox;
 mod shared;
 

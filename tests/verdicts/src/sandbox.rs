@@ -38,9 +38,15 @@ impl Output {
 
 impl Sandbox {
     pub fn new(case: &Path, program: &Path) -> Result<Sandbox> {
-        let sandbox = Sandbox { root: tempfile::tempdir()?, token: String::new() };
+        let sandbox = Sandbox::empty(program)?;
         copy_folder(case, &sandbox.folder())?;
         fs::remove_file(sandbox.folder().join("case.toml"))?;
+        Ok(sandbox)
+    }
+
+    pub fn empty(program: &Path) -> Result<Sandbox> {
+        let sandbox = Sandbox { root: tempfile::tempdir()?, token: String::new() };
+        fs::create_dir(sandbox.folder())?;
         fs::create_dir(sandbox.root.path().join("bin"))?;
         std::os::unix::fs::symlink(program, sandbox.root.path().join("bin/stormproof"))?;
         Ok(sandbox)
@@ -98,7 +104,7 @@ impl Sandbox {
 }
 
 fn copy_folder(from: &Path, to: &Path) -> Result<()> {
-    fs::create_dir(to)?;
+    fs::create_dir_all(to)?;
     for entry in fs::read_dir(from)? {
         let entry = entry?;
         if entry.file_type()?.is_dir() {
