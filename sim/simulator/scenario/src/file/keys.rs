@@ -141,6 +141,10 @@ impl Key {
             "date" => (words, "\"2027-03-01\"".to_owned()),
             "before" => (words, "\"sync\"".to_owned()),
             "behaviour" => (words, "1".to_owned()),
+            "already_accepted" => ("a status or a list of them".to_owned(), "409".to_owned()),
+            "restart" => (words, "\"always\"".to_owned()),
+            "before_start" => (words, "\"rm -f server.lock\"".to_owned()),
+            "dotenv" => (words, "{ API_KEY = \"invented\" }".to_owned()),
             _ => (words, example),
         }
     }

@@ -75,6 +75,11 @@ fn a_declared_key_of_a_repeated_table_is_read_and_written() {
                 }
                 "points" => "[[fault]]\nkind = 'power_loss'\npoints = true".to_owned(),
                 "long" => "program.client.step = ':'\n[[fault]]\nkind = 'pause'\nlong = true".to_owned(),
+                "already_accepted" => "program.client = { step = ':', already_accepted = 409 }".to_owned(),
+                "expires" => "program.client = { step = ':', finally.received = ':', expires = '1h' }".to_owned(),
+                "durable" => "program.job = { command = ':', durable = false }".to_owned(),
+                "restart" => "program.job = { command = ':', restart = 'always' }".to_owned(),
+                "before_start" => "program.job = { command = ':', before_start = ':' }".to_owned(),
                 "timeout" => "program.client.step = ':'\nprogram.client.timeout = '9s'".to_owned(),
                 name => format!("{table}{name} = {}", key.expected().1),
             });
