@@ -99,18 +99,18 @@ fn a_shrunk_file_runs_the_commands_of_each_commit() {
 #[test]
 fn installed_packages_lead_to_the_code_of_each_commit() {
     let Some(project) = Project::new("installed") else { return };
-    project.commit(".gitignore", ".venv\nnode_modules\n.env\n", "ignore");
-    project.write(".env", "TOOL=serve\n");
+    project.commit(".gitignore", ".venv\nnode_modules\n.settings\n", "ignore");
+    project.write(".settings", "TOOL=serve\n");
     // As pip and npm do: an absolute path into the project, and a link to a package of the workspace.
     let serve = format!("#!/bin/sh\nsh {}/main.sh\n", project.path("node_modules/core").display());
     project.write(".venv/bin/serve", &serve);
     fs::create_dir(project.path("node_modules")).unwrap();
     symlink("../core", project.path("node_modules/core")).unwrap();
-    project.commit("shop.sh", ". ./.env; $TOOL\n", "begin");
+    project.commit("shop.sh", ". ./.settings; $TOOL\n", "begin");
     project.commit("core/main.sh", GOOD, "good");
     project.commit("core/main.sh", BAD, "culprit");
     project.check(SHRINK, 0, &[]);
-    project.check("bisect red.toml --good HEAD~1 --seeds 0..2", 0, &[" culprit\n", "git ignores: .env, .venv"]);
+    project.check("bisect red.toml --good HEAD~1 --seeds 0..2", 0, &[" culprit\n", "git ignores: .settings, .venv"]);
     assert_eq!(fs::read_to_string(project.path(".venv/bin/serve")).unwrap(), serve);
 }
 
