@@ -4,6 +4,7 @@ use super::denial::Denial;
 use super::opaque::{Opaque, Uninspected};
 use super::packed::{self, Members};
 use super::patterns::{self, Proof, Seen};
+use super::pdf::Pdf;
 use super::policy::Trust;
 use super::reduction::{Reducer, Removed};
 use super::schema::Place;
@@ -97,6 +98,9 @@ impl Reducer<'_> {
 
     /// Counts the findings in a binary file and in all that it unpacks to.
     fn scan(&mut self, file: &[u8], kind: Opaque, place: Place) {
+        if packed::is_pdf(file) {
+            return self.scan_pdf(file, kind, place);
+        }
         let source = if packed::is_media(file) { Source::Media } else { Source::Document };
         let mut members = Members::new(file);
         let mut scanned = 0;
@@ -104,6 +108,9 @@ impl Reducer<'_> {
             && let Some(member) = members.next(&mut self.opened.unpacked)
         {
             self.file(&member.content, kind, 0, place);
+            if let Some(text) = packed::without_markup(&member.content) {
+                self.file(&text, kind, 0, Place::Other);
+            }
             if let Some(covered) = member.covers {
                 self.scan_strings(&file[scanned..covered.start], source);
                 scanned = covered.end;
@@ -111,6 +118,19 @@ impl Reducer<'_> {
         }
         self.scan_strings(&file[scanned..], source);
         if members.is_incomplete {
+            self.require(Opaque::Unreadable);
+        }
+    }
+
+    fn scan_pdf(&mut self, file: &[u8], kind: Opaque, place: Place) {
+        let Pdf { files, rest, is_incomplete } = Pdf::read(file, &mut self.opened.unpacked);
+        for file in files {
+            self.file(&file, kind, 0, place);
+        }
+        for bytes in rest {
+            self.scan_strings(&bytes, Source::Document);
+        }
+        if is_incomplete {
             self.require(Opaque::Unreadable);
         }
     }

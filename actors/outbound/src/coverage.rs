@@ -56,6 +56,12 @@ impl Scope {
         let mut lists = self.0.iter().zip([Some(destination), sender, purpose]);
         lists.all(|(list, name)| list.as_ref().is_none_or(|list| name.is_some_and(|name| list.contains(&name))))
     }
+
+    /// Whether it would cover the origin, if the names that this lacks were the right ones.
+    pub fn may_cover(&self, Origin { destination, sender, purpose }: Origin) -> bool {
+        let mut lists = self.0.iter().zip([Some(destination), sender, purpose]);
+        lists.all(|(list, name)| list.as_ref().zip(name).is_none_or(|(list, name)| list.contains(&name)))
+    }
 }
 
 /// A day or a month of UTC.

@@ -41,6 +41,7 @@ mod multipart;
 pub mod opaque;
 mod packed;
 mod paths;
+mod pdf;
 pub mod placeholder;
 pub mod planted;
 pub mod policy;

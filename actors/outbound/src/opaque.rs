@@ -25,7 +25,7 @@ pub(super) enum Opaque {
     Binary,
     /// A key that the service needs to call a third party.
     Credentials,
-    /// A file that is compressed or encrypted in a way that prevents a scan.
+    /// A file that a scan cannot read in full.
     Unreadable,
     /// A binary file in which the scan has found an address.
     Addresses,
@@ -59,7 +59,9 @@ impl Opaque {
             Opaque::Encoded => "a binary file in base64 cannot be redacted",
             Opaque::Binary => "a binary payload cannot be redacted",
             Opaque::Credentials => "the request has credentials for a tool",
-            Opaque::Unreadable => "a file is encrypted, damaged, too large to unpack or in an unsupported compression",
+            Opaque::Unreadable => {
+                "a file, or one inside it, has an unknown format, or is encrypted, damaged or too large to unpack"
+            }
             Opaque::Addresses => "a binary file has an e-mail address or telephone number, which cannot be replaced",
         }
     }

@@ -1,25 +1,20 @@
-//! Recognises binary formats, and unpacks the deflate streams in gzip, zlib, ZIP, PNG and PDF.
+//! Recognises binary formats, and unpacks gzip, zlib, ZIP, tar and the text of a PNG.
 //!
-//! Streams are found by their signatures anywhere in a file, not through its directory. That covers tar, files that
-//! were appended to others, and files that were cut short, none of which an archive library opens.
+//! Compressed streams are found by their signatures anywhere in a file, not through its directory. That covers files that
+//! were appended to others, and files that were cut short. But a file counts as read only if its own format is known.
 
-use data_encoding::HEXLOWER_PERMISSIVE;
 use flate2::bufread::{DeflateDecoder, GzDecoder, ZlibDecoder};
 use memchr::memmem;
-use regex::bytes::Captures;
+use std::borrow::Cow;
 use std::io::Read;
 use std::ops::Range;
 
 /// The most that is unpacked for one request.
 pub const UNPACKED_BYTES: usize = 64 << 20;
 /// What each attempt counts towards that limit, so that a file full of signatures cannot take long.
-const ATTEMPT_BYTES: usize = 1_024;
+pub const ATTEMPT_BYTES: usize = 1_024;
 /// Random bytes that look like the start of a stream fail before they yield this much.
 const CHANCE_BYTES: usize = 4_096;
-/// Files in a tar archive begin at multiples of this.
-const TAR_BLOCK: usize = 512;
-/// How far before a stream in a PDF its dictionary may begin.
-const DICTIONARY_BYTES: usize = 1_024;
 /// The fixed part of a ZIP entry's header (APPNOTE 4.3.7).
 const ZIP_HEADER_BYTES: usize = 30;
 
@@ -40,19 +35,22 @@ pattern! {
     /// PDF, ZIP, gzip, SQLite, the old formats of Office, and executables.
     OTHER = r"^ (?: \s* %PDF- | PK\x03\x04 | \x1F\x8B\x08 | SQLite\ format | \xD0\xCF\x11\xE0 | \x7F ELF )"
 }
-pattern!(STREAM = r"\x1F\x8B\x08 | PK\x03\x04 | [zi]TXt | stream (?: \r\n? | \n )");
-pattern!(TEXT_OPERATOR = r"\] \s* TJ \s | > \s* Tj \s");
-pattern!(IMAGE = r"/Subtype \s* /Image");
-pattern!(UNSUPPORTED_FILTER = r"/LZWDecode | /ASCIIHexDecode | /RunLengthDecode | /BrotliDecode");
-pattern!(ENCRYPTED_PDF = r"/Encrypt \s* (?: \d+ \s+ \d+ \s+ R | << )");
+pattern!(STREAM = r"\x1F\x8B\x08 | PK\x03\x04 | [zi]TXt");
+pattern!(PDF = r"^ \s* %PDF-");
 pattern! {
-    /// An adjustment between two strings of a line of text. A wide one stands for a space.
-    KERNING = r"\) \s* (?: ( - (?: [2-9]\d\d | \d{4,} ) ) | -? \d+ ) (?: \. \d+ )? \s* \("
+    /// The end of a paragraph or a cell in the formats of Office and OpenDocument.
+    PARAGRAPH_END = r"</ (?: [wa]:p | si | is | text:[ph] ) > | <w: (?: br | tab ) \b [^>]* >"
+}
+pattern!(TAG = r"< [^>]* >");
+
+pub fn is_pdf(file: &[u8]) -> bool {
+    PDF.is_match(file)
 }
 
-pattern! {
-    /// A string in hexadecimal digits that stand for printable ASCII.
-    HEX_STRING = r"< (?: [2-7] [[:xdigit:]] )+ >"
+/// The text of a document in XML. A word processor may split a word among several elements.
+pub fn without_markup(file: &[u8]) -> Option<Vec<u8>> {
+    let is_document = file.trim_prefix("\u{feff}".as_bytes()).starts_with(b"<?xml") && PARAGRAPH_END.is_match(file);
+    is_document.then(|| TAG.replace_all(&PARAGRAPH_END.replace_all(file, &b"\n"[..]), &b""[..]).into_owned())
 }
 
 /// Whether a file is an image, a sound or a video.
@@ -80,10 +78,10 @@ fn has_zlib_header(file: &[u8]) -> bool {
 
 /// The content of a stream.
 #[derive(Debug, Default)]
-pub struct Member {
+pub struct Member<'f> {
     /// As much of it as could be unpacked.
-    pub content: Vec<u8>,
-    /// Bytes of the file that need no scan of their own. Pixels and ASCII85 look like random passwords.
+    pub content: Cow<'f, [u8]>,
+    /// Its place in the file, if it is stored as it is. Those bytes need no second scan.
     pub covers: Option<Range<usize>>,
 }
 
@@ -92,9 +90,22 @@ pub struct Member {
 pub struct Members<'f> {
     file: &'f [u8],
     at: usize,
-    is_pdf: bool,
+    format: Format,
+    /// Where the remaining files of a tar archive are, the next one last.
+    entries: Vec<Range<usize>>,
     /// Whether some content could not be unpacked.
     pub is_incomplete: bool,
+}
+
+/// What the bytes around the streams of a file are.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Format {
+    /// Headers, samples or text, all of which a scan of strings covers.
+    Readable,
+    /// The same, and each file that it has is listed.
+    Tar,
+    /// Nothing but streams, and perhaps zeros behind them.
+    Streams,
 }
 
 /// The result of an attempt to unpack a stream.
@@ -107,21 +118,46 @@ struct Inflated {
 
 impl<'f> Members<'f> {
     pub fn new(file: &'f [u8]) -> Self {
-        let is_pdf = memmem::find(file, b"%PDF-").is_some();
-        let is_tar = file.get(257..262) == Some(b"ustar");
-        let mut starts = file.chunks(TAR_BLOCK).take(if is_tar { usize::MAX } else { 1 });
-        let is_incomplete = starts.any(|start| SEALED.is_match(start))
-            || SEALED_ANYWHERE.is_match(file)
-            || (is_pdf && ENCRYPTED_PDF.is_match(file));
-        Members { file, at: 0, is_pdf, is_incomplete }
+        let mut members = Members { file, at: 0, format: Format::Readable, entries: Vec::new(), is_incomplete: false };
+        if file.get(257..262) == Some(b"ustar") {
+            members.format = Format::Tar;
+            members.is_incomplete = members.list_tar().is_none();
+            members.entries.reverse();
+        } else if file.starts_with(b"\x1f\x8b\x08") || is_zlib(file) {
+            members.format = Format::Streams;
+        } else {
+            // Text with zero bytes or control characters is still text. Compressed data is never valid UTF-8.
+            let is_zip = file.starts_with(b"PK\x03\x04") && memmem::rfind(file, b"PK\x05\x06").is_some();
+            members.is_incomplete = !(is_media(file) || is_zip || str::from_utf8(file).is_ok());
+        }
+        members.is_incomplete |= SEALED.is_match(file) || SEALED_ANYWHERE.is_match(file);
+        members
+    }
+
+    /// `None` unless only zeros follow its last file.
+    fn list_tar(&mut self) -> Option<()> {
+        let mut end = 0;
+        for entry in tar::Archive::new(self.file).entries().ok()?.raw(true) {
+            let entry = entry.ok()?;
+            let start = usize::try_from(entry.raw_file_position()).ok()?;
+            end = start.checked_add(usize::try_from(entry.header().entry_size().ok()?).ok()?)?;
+            self.entries.push(start.min(self.file.len())..end.min(self.file.len()));
+        }
+        is_padding(self.file.get(end..)?).then_some(())
     }
 
     /// The next stream. `spent` counts the request's bytes towards [`UNPACKED_BYTES`].
-    pub fn next(&mut self, spent: &mut usize) -> Option<Member> {
-        if self.at == 0 && is_zlib(self.file) {
+    pub fn next(&mut self, spent: &mut usize) -> Option<Member<'f>> {
+        if let Some(entry) = self.entries.pop() {
+            return Some(self.stored(entry));
+        } else if self.format == Format::Tar && !self.is_incomplete {
+            return None;
+        } else if self.at == 0 && is_zlib(self.file) {
             let inflated = self.inflate(ZlibDecoder::new(self.file), ZlibDecoder::into_inner, 0, spent);
             return Some(self.accept(inflated));
         }
+        let rest = &self.file[self.at..];
+        self.is_incomplete |= self.format == Format::Streams && !rest.starts_with(b"\x1f\x8b\x08") && !is_padding(rest);
         while let Some(found) = STREAM.find_at(self.file, self.at) {
             if *spent >= UNPACKED_BYTES {
                 self.is_incomplete = true;
@@ -132,7 +168,6 @@ impl<'f> Members<'f> {
             let member = match found.as_bytes()[0] {
                 0x1f => self.gzip(found.start(), follows_stream, spent),
                 b'P' => self.zip_entry(found.start(), spent),
-                b's' => self.pdf_stream(found.range(), spent),
                 kind => self.png_text(kind == b'i', spent),
             };
             if member.is_some() {
@@ -140,6 +175,11 @@ impl<'f> Members<'f> {
             }
         }
         None
+    }
+
+    fn stored(&mut self, place: Range<usize>) -> Member<'f> {
+        self.at = self.at.max(place.end);
+        Member { content: Cow::Borrowed(&self.file[place.clone()]), covers: Some(place) }
     }
 
     /// Runs a decoder whose input is the file from `start` on. `rest` returns the input that it has left.
@@ -166,13 +206,13 @@ impl<'f> Members<'f> {
         (content, is_whole)
     }
 
-    fn accept(&mut self, Inflated { content, end, is_whole }: Inflated) -> Member {
+    fn accept(&mut self, Inflated { content, end, is_whole }: Inflated) -> Member<'f> {
         self.is_incomplete |= !is_whole;
         self.at = end.max(self.at + 1).min(self.file.len());
-        Member { content, covers: None }
+        Member { content: content.into(), covers: None }
     }
 
-    fn gzip(&mut self, start: usize, follows_stream: bool, spent: &mut usize) -> Option<Member> {
+    fn gzip(&mut self, start: usize, follows_stream: bool, spent: &mut usize) -> Option<Member<'f>> {
         let inflated = self.inflate(GzDecoder::new(&self.file[start..]), GzDecoder::into_inner, start, spent);
         (inflated.is_whole || follows_stream || inflated.content.len() >= CHANCE_BYTES).then(|| {
             self.at = start;
@@ -180,7 +220,7 @@ impl<'f> Members<'f> {
         })
     }
 
-    fn zip_entry(&mut self, start: usize, spent: &mut usize) -> Option<Member> {
+    fn zip_entry(&mut self, start: usize, spent: &mut usize) -> Option<Member<'f>> {
         let header = self.file.get(start..start + ZIP_HEADER_BYTES)?;
         let [flags, method, name, extra] =
             [6, 8, 26, 28].map(|at| usize::from(u16::from_le_bytes([header[at], header[at + 1]])));
@@ -190,17 +230,27 @@ impl<'f> Members<'f> {
             return None;
         }
         let is_encrypted = flags & 1 == 1;
-        if is_encrypted || method != 8 {
-            // Method 0 stores the entry as it is, where the scan of the archive finds it.
-            self.is_incomplete |= is_encrypted || method != 0;
+        if is_encrypted || ![0, 8].contains(&method) {
+            self.is_incomplete = true;
             return None;
+        } else if method == 0 {
+            // A writer that streams puts the length behind the data (APPNOTE 4.3.9).
+            let stated = u32::from_le_bytes([header[18], header[19], header[20], header[21]]) as usize;
+            let length = if flags & 8 == 0 || stated > 0 {
+                Some(stated)
+            } else {
+                memmem::find(&self.file[data..], b"PK\x07\x08")
+            };
+            let end = length.map(|length| data + length).filter(|end| *end <= self.file.len());
+            self.is_incomplete |= end.is_none();
+            return Some(self.stored(data..end.unwrap_or(self.file.len())));
         }
         let inflated = self.inflate(DeflateDecoder::new(&self.file[data..]), DeflateDecoder::into_inner, data, spent);
         Some(self.accept(inflated))
     }
 
     /// A chunk with a keyword, a flag or two, for `iTXt` two more names, and then the text.
-    fn png_text(&mut self, is_international: bool, spent: &mut usize) -> Option<Member> {
+    fn png_text(&mut self, is_international: bool, spent: &mut usize) -> Option<Member<'f>> {
         let head = &self.file[self.at..self.file.len().min(self.at + ATTEMPT_BYTES)];
         let after_zero = |from: usize| Some(from + memchr::memchr(0, head.get(from..)?)? + 1);
         let flags = after_zero(0)?;
@@ -209,69 +259,8 @@ impl<'f> Members<'f> {
         let inflated = self.inflate(ZlibDecoder::new(stream), ZlibDecoder::into_inner, start, spent);
         (inflated.is_whole || inflated.content.len() >= CHANCE_BYTES).then(|| self.accept(inflated))
     }
-
-    /// Damage in a stream is no reason for a refusal: readers tolerate it, and show no more than is unpacked here.
-    fn pdf_stream(&mut self, keyword: Range<usize>, spent: &mut usize) -> Option<Member> {
-        let before = &self.file[keyword.start.saturating_sub(DICTIONARY_BYTES)..keyword.start];
-        if !self.is_pdf || before.ends_with(b"end") {
-            return None;
-        }
-        *spent += before.len();
-        let dictionary = &before[memmem::rfind(before, b" obj").unwrap_or(0)..];
-        let rest = &self.file[keyword.end..];
-        let is_image = IMAGE.is_match(dictionary);
-        let is_ascii85 = memmem::find(dictionary, b"/ASCII85Decode").is_some();
-        self.is_incomplete |= !is_image && UNSUPPORTED_FILTER.is_match(dictionary);
-        if !is_image && !is_ascii85 && !is_zlib(rest) {
-            return None;
-        }
-        let body = &rest[..memmem::find(rest, b"endstream").unwrap_or(rest.len())];
-        self.at = keyword.end + body.len();
-        let covers = (is_image || is_ascii85).then_some(keyword.end..self.at);
-        if is_image {
-            return Some(Member { content: Vec::new(), covers });
-        }
-        let mut content = if is_ascii85 { ascii85(body) } else { body.to_vec() };
-        if has_zlib_header(&content) {
-            content = self.read(&mut ZlibDecoder::new(&content[..]), spent).0;
-        }
-        Some(Member { content: shown_text(content), covers })
-    }
 }
 
-/// Spells out and joins the strings of a PDF's page, as a reader shows them. Any other stream stays as it is.
-fn shown_text(content: Vec<u8>) -> Vec<u8> {
-    if !TEXT_OPERATOR.is_match(&content) {
-        return content;
-    }
-    let spelled = HEX_STRING.replace_all(&content, |string: &Captures<'_>| {
-        let digits = &string[0][1..string[0].len() - 1];
-        [&b"("[..], &HEXLOWER_PERMISSIVE.decode(digits).unwrap_or_default(), b")"].concat()
-    });
-    let space = |groups: &Captures<'_>| if groups.get(1).is_some() { &b" "[..] } else { b"" };
-    KERNING.replace_all(&spelled, space).into_owned()
-}
-
-/// Decodes ASCII85 (ISO 32000-1, 7.4.3).
-fn ascii85(text: &[u8]) -> Vec<u8> {
-    let mut bytes = Vec::new();
-    let mut group = Vec::with_capacity(5);
-    let mut flush = |group: &mut Vec<u8>| {
-        let length = group.len().saturating_sub(1);
-        group.resize(5, b'u');
-        let value = group.drain(..).fold(0_u32, |sum, digit| sum.wrapping_mul(85).wrapping_add((digit - b'!').into()));
-        bytes.extend_from_slice(&value.to_be_bytes()[..length]);
-    };
-    for byte in text.iter().take_while(|byte| **byte != b'~') {
-        match byte {
-            b'z' if group.is_empty() => group.extend_from_slice(b"!!!!!"),
-            b'!'..=b'u' => group.push(*byte),
-            _ => {}
-        }
-        if group.len() == 5 {
-            flush(&mut group);
-        }
-    }
-    flush(&mut group);
-    bytes
+fn is_padding(bytes: &[u8]) -> bool {
+    bytes.iter().all(|byte| *byte == 0)
 }

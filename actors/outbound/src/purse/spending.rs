@@ -50,6 +50,8 @@ pub(super) enum Change {
     Calendar(Calendar),
     Budget(String, Budget),
     Line(u32, Line, Amount),
+    /// See [`Spending::unnamed`].
+    Unnamed(String, BTreeMap<u32, Amount>),
 }
 
 #[derive(Clone, Debug, Default)]
@@ -60,6 +62,9 @@ pub(super) struct Spending {
     budgets: BTreeMap<String, Budget>,
     /// What boundaries up to 0.1.2 have spent or reserved, by account.
     pub balances: BTreeMap<String, (Account, Amount)>,
+    /// For each budget and page, what was spent without a sender and a purpose before the budget had its scope. It may
+    /// belong to the budget, and so counts. Later such spending says to which budgets it was charged.
+    unnamed: BTreeMap<String, BTreeMap<u32, Amount>>,
     /// A cache by budget, so that a request need not add up the lines.
     totals: BTreeMap<String, Total>,
 }
@@ -97,6 +102,12 @@ impl Spending {
                 former_names.extend(names.into_iter().take(FORMER_NAMES_MAX.saturating_sub(former_names.len())));
             }
             let budget = Budget { rule: rule.clone(), limit: account.limit, former_names, is_retired: false };
+            if known.is_none_or(|known| known.is_retired || known.rule.scope != rule.scope) {
+                let unnamed = self.unnamed_spending(account.budget(), &budget);
+                if !unnamed.is_empty() || self.unnamed.contains_key(account.budget()) {
+                    changes.push(Change::Unnamed(account.budget().to_owned(), unnamed));
+                }
+            }
             if known != Some(&budget) {
                 changes.push(Change::Budget(account.budget().to_owned(), budget));
             }
@@ -105,6 +116,20 @@ impl Spending {
             changes.push(Change::Budget(name.clone(), Budget { is_retired: true, ..budget.clone() }));
         }
         changes
+    }
+
+    /// The spending that a budget does not count by its lines, but might if they had their names.
+    fn unnamed_spending(&self, name: &str, budget: &Budget) -> BTreeMap<u32, Amount> {
+        let total = Total { pages: None, ..self.add_up(name, budget) };
+        let mut sums = BTreeMap::<u32, Amount>::new();
+        for (page, lines) in &self.pages {
+            for (_, amount) in
+                lines.iter().filter(|(it, _)| total.scope.may_cover(it.origin) && !total.counts(*page, it))
+            {
+                sums.entry(*page).and_modify(|sum| *sum = *sum + *amount).or_insert(*amount);
+            }
+        }
+        sums
     }
 
     pub fn knows(&self, accounts: &[Account]) -> bool {
@@ -152,6 +177,11 @@ impl Spending {
             names: budget.former_names.iter().map(String::as_str).chain([name]).map(name_hash).collect(),
             amount: Amount::default(),
         };
+        for (page, amount) in self.unnamed.get(name).into_iter().flatten() {
+            if total.pages.as_ref().is_none_or(|pages| pages.contains(page)) {
+                total.amount = total.amount + *amount;
+            }
+        }
         for (page, lines) in &self.pages {
             for (line, amount) in lines {
                 if total.counts(*page, line) {
@@ -214,6 +244,10 @@ impl Spending {
                 self.totals.remove(&name);
                 self.budgets.insert(name, budget);
             }
+            Change::Unnamed(name, amounts) => {
+                self.totals.remove(&name);
+                self.unnamed.insert(name, amounts);
+            }
             Change::Line(page, line, amount) => {
                 let before = self.pages.entry(page).or_default().insert(line.clone(), amount).unwrap_or_default();
                 for total in self.totals.values_mut().filter(|total| total.counts(page, &line)) {
@@ -225,7 +259,10 @@ impl Spending {
 
     /// The number of values, including the balances.
     pub fn values(&self) -> usize {
-        self.balances.len() + self.budgets.len() + self.pages.values().map(BTreeMap::len).sum::<usize>()
+        self.balances.len()
+            + self.budgets.len()
+            + self.unnamed.len()
+            + self.pages.values().map(BTreeMap::len).sum::<usize>()
     }
 
     /// The changes that give an empty [`Spending`] the values of this one, apart from the balances.
@@ -234,6 +271,7 @@ impl Spending {
         let lines = self.pages.iter().flat_map(|(page, lines)| {
             lines.iter().map(move |(line, amount)| Change::Line(*page, line.clone(), *amount))
         });
-        [Change::Calendar(self.calendar.clone())].into_iter().chain(budgets).chain(lines)
+        let unnamed = self.unnamed.iter().map(|(name, amounts)| Change::Unnamed(name.clone(), amounts.clone()));
+        [Change::Calendar(self.calendar.clone())].into_iter().chain(budgets).chain(unnamed).chain(lines)
     }
 }

@@ -212,6 +212,21 @@ fn a_flood_of_names_escapes_no_budget_and_drains_no_other() {
 }
 
 #[test]
+fn spending_whose_sender_had_no_room_counts_for_a_new_budget_but_not_for_one_in_use() {
+    let mut purse = Rig::new("ann = { tokens = 100, senders = ['ann'] }");
+    assert!(purse.spend("ann", 1));
+    for sender in 0..2_000 {
+        assert!(purse.spend(&sender.to_string(), 0));
+    }
+    assert!(purse.spend("ci", 250));
+    purse.budgets += ", ci = { tokens = 100, senders = ['ci'] }";
+    for _ in 0..2 {
+        assert!(!purse.spend("ci", 1) && purse.spend("ann", 1));
+        purse.restart();
+    }
+}
+
+#[test]
 fn calls_with_hosted_tools_take_turns_near_the_end_of_a_budget() {
     let mut purse = Rig::new("a.tokens = 1_100_000");
     for is_granted in [true, true, false] {

@@ -135,7 +135,7 @@ fn an_attached_text_file_is_redacted_and_encoded_again() {
 
 #[test]
 fn an_upload_keeps_its_binary_files_and_loses_its_secrets() {
-    for start in [&b"PK\x03\x04\0"[..], b"%PDF-1.4", b"\xff\x01\r\n--cutlery"] {
+    for start in [&b"GIF89a\0"[..], b"\xff\xd8\xff\x01\r\n--cutlery"] {
         let file = [start, b" harmless"].concat();
         let passed = under(CONTRACTED, form(&key(), &file));
         assert_eq!(passed.prepared.payload, form("[removed]", &file));
@@ -264,7 +264,7 @@ proptest! {
 
     #[test]
     fn a_request_without_findings_leaves_byte_for_byte(json in document(), noise in vec(any::<u8>(), 0..200), cut: Index) {
-        let binary = [&[0], &noise[..]].concat();
+        let binary = [b"RIFF\0", &noise[..]].concat();
         for payload in [json.as_bytes(), &form(&json, json.as_bytes()), &form(&json, &binary), &binary] {
             for payload in [payload, &payload[..cut.index(payload.len())]] {
                 assert_eq!(named(Naming::new(&[7; 32], None, "up", "ci"), CONTRACTED, payload).prepared.payload, payload);

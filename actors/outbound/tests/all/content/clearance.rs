@@ -46,8 +46,55 @@ fn zip(flags: u8, method: u8, bytes: &[u8]) -> Vec<u8> {
     [&b"PK\x03\x04\x14\0"[..], &[flags, 0, method, 0], &[0; 16], b"\x01\0\0\0a", &data, b"PK\x05\x06"].concat()
 }
 
-fn pdf(filter: &str, stream: &[u8]) -> Vec<u8> {
-    [format!("%PDF-1.4\n1 0 obj<</Filter {filter}>>stream\n").as_bytes(), stream, b"\nendstream endobj\n"].concat()
+const HELVETICA: &str = "/Subtype/Type1/BaseFont/Helvetica";
+/// As a browser embeds it: the glyph of an ASCII character has its code minus 29.
+const EMBEDDED: &str = "/Subtype/Type0/BaseFont/Arial/Encoding/Identity-H";
+const TO_UNICODE: &str = "/CIDInit /ProcSet findresource begin 12 dict begin begincmap /CMapName /A def /CMapType 2 def \
+    1 begincodespacerange <0000> <FFFF> endcodespacerange 1 beginbfrange <0003> <0061> <0020> endbfrange endcmap \
+    CMapName currentdict /CMap defineresource pop end end";
+
+fn stream(dictionary: &str, data: &[u8]) -> Vec<u8> {
+    [format!("<<{dictionary}/Length {}>>\nstream\n", data.len()).as_bytes(), data, b"\nendstream"].concat()
+}
+
+/// Appends objects with these numbers, and their table.
+fn revised(mut file: Vec<u8>, objects: impl IntoIterator<Item = (usize, Vec<u8>)>) -> Vec<u8> {
+    let previous = memchr::memmem::rfind(&file, b"\nxref").map_or_default(|at| format!("/Prev {}", at + 1));
+    let mut table = "xref\n0 1\n0000000000 65535 f \n".to_owned();
+    for (number, object) in objects {
+        table += &format!("{number} 1\n{:010} 00000 n \n", file.len());
+        file.extend([format!("{number} 0 obj\n").as_bytes(), &object, b"\nendobj\n"].concat());
+    }
+    let end = format!("{table}trailer\n<</Size 9/Root 1 0 R{previous}>>\nstartxref\n{}\n%%EOF\n", file.len());
+    [file, end.into_bytes()].concat()
+}
+
+/// One page in this font. The objects from 6 on are `more`.
+fn pdf(font: &str, content: Vec<u8>, more: &[Vec<u8>]) -> Vec<u8> {
+    let page = "<</Type/Page/Parent 2 0 R/Resources<</Font<</F 5 0 R>>>>/Contents 4 0 R>>";
+    let tree = ["<</Type/Catalog/Pages 2 0 R>>", "<</Type/Pages/Kids[3 0 R]/Count 1>>", page].map(Vec::from);
+    let objects = tree.into_iter().chain([content, format!("<</Type/Font{font}>>").into_bytes()]);
+    revised(b"%PDF-1.4\n".to_vec(), (1..).zip(objects.chain(more.iter().cloned())))
+}
+
+fn shown(operators: &str) -> Vec<u8> {
+    stream("/Filter/FlateDecode", &zlib(format!("BT /F 9 Tf {operators} ET").as_bytes()))
+}
+
+fn glyphs(line: &str) -> Vec<u8> {
+    shown(&String::from_iter(line.bytes().map(|it| format!("6 0 Td <{:04X}> Tj ", it - 29))))
+}
+
+fn tar(content: &[u8]) -> Vec<u8> {
+    let (mut archive, mut header) = (tar::Builder::new(Vec::new()), tar::Header::new_gnu());
+    header.set_size(content.len() as u64);
+    archive.append_data(&mut header, "shop/file", content).unwrap();
+    archive.into_inner().unwrap()
+}
+
+fn stored_zip(bytes: &[u8]) -> Vec<u8> {
+    let length = (bytes.len() as u32).to_le_bytes();
+    [&b"PK\x03\x04\x14\0"[..], &[0; 12], &length, &length, b"\x01\0\0\0a", bytes, b"PK\x05\x06"].concat()
 }
 
 fn ascii85(bytes: &[u8]) -> Vec<u8> {
@@ -62,27 +109,38 @@ fn ascii85(bytes: &[u8]) -> Vec<u8> {
 fn files(line: &str) -> Vec<(&'static str, Vec<u8>)> {
     let log = format!("{}{line}\n{}", "worker started\n".repeat(90), "worker stopped\n".repeat(9));
     let log = log.as_bytes();
-    let shown = format!("BT [({})-15({})] TJ ET", &line[..6], &line[6..]);
+    let (start, end) = line.split_at(6);
+    let (table, empty) = ([stream("", TO_UNICODE.as_bytes())], shown("() Tj"));
+    let embedded = format!("{EMBEDDED}/ToUnicode 6 0 R");
+    let utf16 = HEXUPPER.encode(&wide(&format!("\u{feff}{line}"))[1]);
+    let form = format!("BT /F 9 Tf <{}> Tj ET", HEXUPPER.encode(line.as_bytes()));
+    let runs = format!("<?xml version='1.0'?><w:p><w:r><w:t>{start}</w:t></w:r><w:r><w:t>{end}</w:t></w:r></w:p>");
     vec![
         ("a crash", [log, &[0; 300], b"restarted\n"].concat()),
-        ("control characters", [b"\x01\xff", log].concat()),
-        ("an unknown format", [&noise(1, 2_000), &b"\0"[..], line.as_bytes(), b"\0", &noise(2, 2_000)].concat()),
+        ("control characters", [b"\x01\0", log].concat()),
         ("appended UTF-16", [&[0; 9], log.split_at(900).0, &wide(&format!("\n{line}\n"))[0]].concat()),
         ("gzip", gzip(log)),
         ("two members of gzip", [gzip(b"first"), gzip(log)].concat()),
         ("gzip of UTF-16", gzip(&wide(&format!("\u{feff}{line}"))[1])),
-        ("gzip in tar", [&[0; 257][..], b"ustar", &[0; 250], &gzip(log)].concat()),
+        ("gzip in tar", tar(&gzip(log))),
+        ("an object of git in tar.gz", gzip(&tar(&zlib(&[b"blob 9\0", log].concat())))),
+        ("zlib in ZIP, stored", stored_zip(&zlib(log))),
+        ("a word that Word has split", zip(0, 8, runs.as_bytes())),
         ("zlib", zlib(log)),
         ("ZIP", zip(0, 8, log)),
         ("gzip in ZIP", zip(0, 8, &gzip(log))),
         ("base64 in gzip", gzip(format!("see {} there", BASE64.encode(&gzip(log))).as_bytes())),
-        ("PDF", pdf("null", format!("BT ({line}) Tj ET").as_bytes())),
-        ("PDF with kerning", pdf("/FlateDecode", &zlib(shown.as_bytes()))),
+        ("PDF", pdf(HELVETICA, stream("", format!("BT /F 9 Tf ({line}) Tj ET").as_bytes()), &[])),
+        ("PDF with kerning", pdf(HELVETICA, shown(&format!("[({start})-15({end})] TJ")), &[])),
+        ("PDF with ASCII85", pdf(HELVETICA, stream("/Filter/ASCII85Decode", &ascii85(form.as_bytes())), &[])),
+        ("PDF of a browser", pdf(&embedded, glyphs(line), &table)),
+        ("PDF that was edited", revised(pdf(&embedded, glyphs(line), &table), [(4, empty.clone())])),
         (
-            "PDF in hexadecimal",
-            pdf("/FlateDecode", &zlib(format!("BT <{}> Tj ET", HEXUPPER.encode(line.as_bytes())).as_bytes())),
+            "PDF with a form",
+            pdf(HELVETICA, empty.clone(), &[stream("/Resources<</Font<</F 5 0 R>>>>", form.as_bytes())]),
         ),
-        ("PDF with ASCII85", pdf("[/ASCII85Decode /FlateDecode]", &ascii85(&zlib(log)))),
+        ("PDF with a comment", pdf(HELVETICA, empty.clone(), &[format!("<</Contents<{utf16}>>>").into_bytes()])),
+        ("PDF with a file", pdf(HELVETICA, empty, &[b"<</EF<</F 7 0 R>>>>".into(), stream("", &gzip(log))])),
         ("PNG", [PNG, &noise(3, 2_000), b"tEXtComment\0", line.as_bytes(), b"\0"].concat()),
         ("PNG with compressed text", [PNG, b"zTXtComment\0\0", &zlib(log)].concat()),
     ]
@@ -138,10 +196,16 @@ fn a_clean_binary_file_leaves_unchanged_unless_the_destination_is_public() {
 }
 
 #[test]
-fn random_bytes_are_cleared() {
-    for (seed, start) in [PNG, b"%PDF-1.7\n", b"\0"].into_iter().enumerate() {
-        assert_eq!(refusal(CONTRACTED, [start, &noise(seed as u8, 2 << 20)].concat()), "");
+fn random_bytes_have_no_secret() {
+    let image = stream("/Subtype/Image", &noise(1, 2 << 20));
+    for file in [[PNG, &noise(0, 2 << 20)].concat(), pdf(HELVETICA, shown(""), &[image])] {
+        assert_eq!(refusal(CONTRACTED, file), "");
     }
+    let rules = "uninspected = ['binary', 'unreadable']";
+    assert_eq!(refusal(rules, noise(2, 2 << 20)), "");
+    assert!(
+        refusal(rules, [&noise(1, 2_000), &b"\0"[..], PASSWORD.as_bytes(), b"\0"].concat()).contains("has a secret")
+    );
 }
 
 #[test]
@@ -158,7 +222,7 @@ fn a_document_with_an_address_needs_trust_or_permission() {
 }
 
 #[test]
-fn a_file_that_cannot_be_unpacked_needs_permission() {
+fn a_file_that_cannot_be_read_in_full_needs_permission() {
     let packed = gzip(&noise(0, 900));
     for file in [
         packed[..500].to_vec(),
@@ -167,8 +231,15 @@ fn a_file_that_cannot_be_unpacked_needs_permission() {
         [b"\xfd7zXZ\0", &packed[9..]].concat(),
         [b"\x28\xb5\x2f\xfd", &packed[9..]].concat(),
         [&[0; 512][..], b"BZh91AY&SY"].concat(),
-        pdf("/LZWDecode", b"\x80"),
-        [pdf("null", b""), b"trailer<</Encrypt 2 0 R>>".to_vec()].concat(),
+        noise(0, 900),
+        [b"SQLite format 3\0", &packed[9..]].concat(),
+        gzip(&tar(&[b"PACK\0\0\0\x02\0\0\0\x01\xb0", &zlib(b"hidden")[..]].concat())),
+        [gzip(b"first"), zlib(b"hidden")].concat(),
+        [tar(b"first"), zlib(b"hidden")].concat(),
+        [b"%PDF-1.7\n", &packed[9..]].concat(),
+        pdf(HELVETICA, stream("/Filter/Unknown", b"\x80"), &[]),
+        pdf(EMBEDDED, glyphs("a font without a table"), &[]),
+        pdf("/Subtype/TrueType/BaseFont/Subset", shown("<0102> Tj"), &[]),
         (0..9).fold(b"deep".to_vec(), |inner, _| gzip(&inner)),
         b"\x1f\x8b\x08".repeat(100_000),
     ] {
@@ -181,7 +252,8 @@ fn a_file_that_cannot_be_unpacked_needs_permission() {
 fn base64_in_an_unknown_field_or_in_a_text_is_a_file_too() {
     let in_field = |name: &str, file: &[u8]| json!({ "contents": { name: BASE64.encode(file) } }).to_string();
     let (image, blob) = ([PNG, &noise(0, 40)].concat(), noise(0, 4_000));
-    for file in [&image, &blob, &gzip(&blob)] {
+    assert!(refusal(CONTRACTED, in_field("data", &blob)).contains("unreadable"));
+    for file in [&image, &gzip(&[PNG, &blob].concat())] {
         assert!(refusal("", in_field("data", file)).contains("encoded"));
         assert_eq!(left(&in_field("data", file)), in_field("data", file));
         let quoted = format!("<img src='data:a/b;base64,{}'>", BASE64.encode(file));
