@@ -16,7 +16,7 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        target: [sweep, hosted, programs, fuzz, madsim, loom, procedures]
+        target: [sweep, hosted, programs, fuzz, madsim, loom, interop/engines, interop/etcd, interop/atproto, interop/outbound, interop/queue, interop/runbook]
     # As in ci.yml: the checks install Debian's packages, mount a tmpfs, and trace their children.
     container:
       image: rust:1-bookworm
@@ -28,7 +28,7 @@ jobs:
       - name: free disk space
         run: find /unused -mindepth 2 -delete
       - uses: actions/checkout@v5
-        # `make procedures` builds the last release.
+        # `make procedures`, a part of `interop/runbook`, builds the last release.
         with: { persist-credentials: false, fetch-depth: 0 }
       - name: prepare git, Rust and the tools
         run: |
@@ -37,15 +37,17 @@ jobs:
           make tools
       - if: matrix.target == 'fuzz'
         run: cargo install --locked cargo-fuzz
-      - if: matrix.target == 'programs'
+      - if: matrix.target == 'programs' || startsWith(matrix.target, 'interop/')
         uses: mamba-org/setup-micromamba@v2
-      - if: matrix.target == 'programs'
+      - if: matrix.target == 'programs' || startsWith(matrix.target, 'interop/')
         uses: actions/setup-node@v6
         with: { node-version: 26 }
       - if: matrix.target == 'programs' || matrix.target == 'hosted'
         run: apt-get update && apt-get install -y --no-install-recommends postgresql-15 ruby-sidekiq puma
       - if: matrix.target == 'programs'
         run: apt-get install -y --no-install-recommends mmdebstrap podman musl-tools busybox-static debian-archive-keyring
+      - if: matrix.target == 'interop/runbook'
+        run: apt-get update && apt-get install -y --no-install-recommends prometheus
       # Each night sweeps new seeds. Those of hosted programs stay the same, because the checks expect known bugs in them.
       - name: make ${{ matrix.target }}
         env:
@@ -56,7 +58,7 @@ jobs:
       - if: failure()
         uses: actions/upload-artifact@v6
         with:
-          name: ${{ matrix.target }}
+          name: check-${{ strategy.job-index }}
           path: |
             target/sweep
             tests/fuzz/artifacts

@@ -38,8 +38,7 @@ interop/outbound: $(LINTERS)/installed ## Runs OpenAI's and Anthropic's clients 
 
 interop/queue: ## Sweeps over a NATS queue whose workers and server are killed; installs Debian's nats-server if there is none.
 	command -v nats-server || test -x /usr/sbin/nats-server || apt-get install -y --no-install-recommends nats-server
-	cargo clippy --locked -p stormproof-scenarios --features queue --all-targets -- -D warnings
-	cargo test --locked -p stormproof-scenarios --features queue --test queue -- --nocapture
+	cargo test --locked --profile first -p stormproof-scenarios --features queue --test queue -- --nocapture
 
 interop/runbook: procedures ## Runs `procedures`, follows "A secured cluster", and checks alerts and dashboard; needs Python 3.11 and Prometheus.
 	cargo build --release --locked

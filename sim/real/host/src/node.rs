@@ -9,7 +9,7 @@ use crate::identity;
 use crate::process::{Boot, Exit, ProcessActor, ProcessHost, ProcessMailbox, Quit};
 use crate::random;
 use crate::run::ExitStatus;
-use crate::storage::{CreateHook, DirStorage};
+use crate::storage::{DirStorage, FileHook};
 use crate::vitals::Vitals;
 use actix::{Actor, Addr, Arbiter};
 use contract::cell::Blueprint;
@@ -94,12 +94,12 @@ impl Node {
     }
 
     /// Like [`Node::start`]. `security` says whom it talks to. With `gate`, it talks only to the peers that the
-    /// gate admits. `hook` sees each new file. With `names`, its peers may number the processes differently.
+    /// gate admits. `hook` sees each file. With `names`, its peers may number the processes differently.
     pub fn start_with(
         config: NodeConfig,
         security: Security,
         gate: Option<Arc<dyn net::gate::Gate>>,
-        hook: Option<&Arc<dyn CreateHook>>,
+        hook: Option<&Arc<dyn FileHook>>,
         names: Option<Arc<Names>>,
     ) -> Result<Node, NodeError> {
         let listener = bind(config.listen).map_err(|error| NodeError(cannot_listen(config.listen, &error)))?;

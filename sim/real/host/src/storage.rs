@@ -39,7 +39,7 @@ pub struct DirStorage {
     faults: BTreeMap<DiskError, u64>,
     injected: BTreeMap<DiskError, u64>,
     vitals: Arc<Vitals>,
-    pub(crate) hook: Option<AssertUnwindSafe<Arc<dyn CreateHook>>>,
+    pub(crate) hook: Option<AssertUnwindSafe<Arc<dyn FileHook>>>,
     pub(crate) resolver: Option<AssertUnwindSafe<Box<dyn Resolver>>>,
 }
 
@@ -49,10 +49,18 @@ pub trait Resolver: std::fmt::Debug + Send + Sync {
     fn open_directory(&self, path: &str) -> Result<Option<OwnedFd>, Errno>;
 }
 
-/// Lets a node give its disk an identity before the disk holds data.
-pub trait CreateHook: std::fmt::Debug + Send + Sync {
+/// Lets a node give its disk an identity before the disk holds data, and serve reads from a mapping.
+pub trait FileHook: std::fmt::Debug + Send + Sync {
     /// Runs on the thread of a process that is about to create the file `path`, and may block it.
     fn before_create(&self, path: &str);
+    /// A mapping of the file that was just opened as `path`, if it should be read through one.
+    fn map(&self, path: &str, file: &OwnedFd) -> Option<Box<dyn Mapping>>;
+}
+
+/// A file in memory, which shows what is written to the file.
+pub trait Mapping: std::fmt::Debug + Send + Sync + std::panic::UnwindSafe + std::panic::RefUnwindSafe {
+    /// Fills `into` from this offset on. Returns `false` to leave that to a system call.
+    fn read(&self, offset: u64, into: &mut [u8]) -> bool;
 }
 
 #[derive(Debug)]
@@ -61,6 +69,7 @@ struct OpenFile {
     writable: bool,
     /// Whether the descriptor now has `O_APPEND`, under which Linux ignores the offset of `pwrite`.
     appending: bool,
+    mapping: Option<Box<dyn Mapping>>,
 }
 
 /// Makes the name of a directory durable, and those of the directories above it on its file system. Any of them may be new,
@@ -229,7 +238,9 @@ impl Storage for DirStorage {
         }
         let handle = self.next;
         self.next += 1;
-        let replaced = self.files.insert(handle, OpenFile { fd, writable: mode != Open::Read, appending: false });
+        let mapping = self.hook.as_ref().and_then(|hook| hook.map(&path, &fd));
+        let replaced =
+            self.files.insert(handle, OpenFile { fd, writable: mode != Open::Read, appending: false, mapping });
         assert!(replaced.is_none(), "a handle number is used once");
         Ok(File(handle))
     }
@@ -260,7 +271,10 @@ impl Storage for DirStorage {
     }
 
     fn read_at(&mut self, file: File, offset: u64, into: &mut [u8]) -> Result<usize, DiskError> {
-        let read = self.device(Call::Read, |disk| rustix::io::pread(&disk.file(file)?.fd, &mut *into, offset))?;
+        let read = self.device(Call::Read, |disk| match disk.file(file)? {
+            OpenFile { mapping: Some(mapping), .. } if mapping.read(offset, into) => Ok(into.len()),
+            open => rustix::io::pread(&open.fd, &mut *into, offset),
+        })?;
         Ok(MACHINE.part(read))
     }
 

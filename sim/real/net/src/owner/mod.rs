@@ -9,6 +9,8 @@
 //!
 //! Nothing is encrypted, because only a privileged user can read or change the traffic on loopback.
 
+#[cfg(target_os = "linux")]
+mod diagnosis;
 pub(crate) mod key;
 mod sockets;
 #[cfg(test)]
@@ -41,7 +43,7 @@ pub fn is_loopback(address: SocketAddr) -> bool {
     address.ip().to_canonical().is_loopback()
 }
 
-/// Looks up who is at the other end of `stream`, which takes a few milliseconds. `folder` is the data that it serves.
+/// Looks up who is at the other end of `stream`. `folder` is the data that it serves.
 pub async fn user(stream: &TcpStream, folder: Option<&Path>) -> User {
     let Ok(ends) = Ends::of(stream) else { return User::Stranger };
     // After a reset, another connection may have taken the same two addresses.
@@ -65,6 +67,15 @@ impl Ends {
         Ends { near: self.far, far: self.near }
     }
 
+    /// Reading the tables takes milliseconds, but no sandbox forbids it.
+    fn users(self) -> Option<[u32; 2]> {
+        #[cfg(target_os = "linux")]
+        if let Some(users) = diagnosis::users(self) {
+            return Some(users);
+        }
+        sockets::users(self)
+    }
+
     /// Returns `None` if the far end is closed, or has not been accepted yet.
     pub(crate) async fn user(self, folder: Option<&Path>) -> Option<User> {
         if !is_loopback(self.far) {
@@ -75,7 +86,7 @@ impl Ends {
             if !can_tell_users() {
                 return Some(User::Unknown);
             }
-            let [ours, theirs] = sockets::users(self)?;
+            let [ours, theirs] = self.users()?;
             let owns_folder = || folder.is_some_and(|it| it.metadata().is_ok_and(|it| it.uid() == theirs));
             let is_owner = (theirs == ours || theirs == ROOT || owns_folder()) && sockets::is_one_user(theirs);
             Some(if is_owner { User::Owner } else { User::Stranger })

@@ -75,7 +75,9 @@ impl Address {
         if !self.servers.contains(server) && server.host().parse::<IpAddr>().is_ok() {
             verifier::accept_names(&mut tls, &self.access.tls.clone().unwrap_or_default(), &self.servers);
         }
-        let options = ConnectOptions::new().require_tls(self.access.tls.is_some()).tls_client_config(tls);
+        let options = ConnectOptions::new().tls_client_config(tls);
+        // To the client, a configuration alone already demands TLS.
+        let options = if self.access.tls.is_some() { options.require_tls(true) } else { options.tls_optional() };
         let options = if self.is_tls_first { options.tls_first() } else { options };
         Ok(match self.login()? {
             Some(Login::Password { password: secret, .. } | Login::Token(secret)) if secret.lines().any(is_seed) => {

@@ -157,6 +157,8 @@ impl Link {
                     if self.address.is_tls_first { "" } else { ", or add `tls_first=true` for `handshake_first`" };
                 format!("no answer within {} s: check the server and the network{hint}", CALL_MAX.as_secs())
             }
+            (ConnectErrorKind::Tls, _) => format!("{error}: check that the server has TLS"),
+            (ConnectErrorKind::Configuration, _) => format!("{error}: check the URL"),
             (ConnectErrorKind::Dns, _) => format!("{error}: check the host name"),
             _ => format!("{error} (is it running? `nats-server -js` starts one)"),
         }
