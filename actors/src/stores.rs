@@ -1,10 +1,17 @@
 //! How the files of each shipped role are verified, repaired and carried across a restore.
 
+use crate::archive::real::Mapped;
 use crate::archive::real::folder::{Error, Folder};
-use contract::{Disk, Halt};
+use component::operator::{RESTORED, restore_record};
+use contract::{Disk, Halt, Open, Wall};
+use host::storage::Mapping;
+use std::fs::File;
+use std::io;
 use std::path::Path;
 use stormproof_node::node::Store;
 
+const IDENTITIES: &str = "identities-";
+const RESTORED_DRAFT: &str = "restored-new";
 const REPLICA: &str =
     "replace its disk with `cluster replace`, and its peers refill it; without peers, restore a backup";
 
@@ -19,13 +26,20 @@ pub const STORES: &[Store] = &[
         ),
     Store::of("primary")
         .check(|_, disk| edge::ledger::verify(disk), &["ledger1.records", "ledger1.manifest"], &["edge.ledger_rot"])
-        .carry("records of its ledger that the backup lacks", edge::ledger::carry)
+        .carry("records of its ledger that the backup lacks", |present, restored, random, ends| {
+            edge::ledger::carry(present, restored, random, ends.get(edge::ledger::LOG).copied())
+        })
+        .on_rollback(|disk, _| edge::ledger::roll_back(disk))
         .remedy(
             "restore a backup with `cluster restore`, which keeps the newer records; or give up the unreadable ones \
              with `skip_damage_at = LSN` under [settings.primary]",
         ),
-    Store::of("boundary").carry("pieces of evidence that the backup lacks", outbound::boundary::carry),
-    Store::of("purse").carry("changes of its budgets that the backup lacks", outbound::purse::carry),
+    Store::of("boundary").carry("pieces of evidence that the backup lacks", |present, restored, random, _| {
+        Ok((outbound::boundary::carry(present, restored, random)?, None))
+    }),
+    Store::of("purse").carry("changes of its budgets that the backup lacks", |present, restored, random, _| {
+        Ok((outbound::purse::carry(present, restored, random)?, None))
+    }),
     Store::of("rcs")
         .check(|_, disk| consensus::wal::recovery::verify(disk), &["snapshot"], &[])
         .losses(&["wal.disk_forgotten"])
@@ -46,12 +60,37 @@ pub const STORES: &[Store] = &[
     Store::of("territory")
         .check(|_, disk| territory::host::verify_spares(disk), &[], &[])
         .remedy("remove that file, which is only a copy of a snapshot"),
-    Store::of("relay").check(|_, disk| atproto::stream::store::verify(disk), &[], &[]),
-    Store::of("mesh").check(|_, disk| atproto::stream::store::verify(disk), &[], &[]),
+    Store::of("relay")
+        .check(|_, disk| atproto::stream::store::verify(disk), &[], &[])
+        .on_rollback(skip_numbers)
+        .mapped(IDENTITIES, map),
+    Store::of("mesh").check(|_, disk| atproto::stream::store::verify(disk), &[], &[]).mapped(IDENTITIES, map),
     Store::of("archive").check(verify_archive, &[], &["archive.lost", "archive.log_damaged"]).remedy(
         "copy a segment's file back from a backup, or remove a file archive.index1-*; otherwise run `cluster restore`",
     ),
+    Store::of("rls").stateless(),
+    Store::of("dss_controller").stateless(),
+    Store::of("manager").stateless(),
+    Store::of("egress").stateless(),
+    Store::of("proxy").stateless(),
+    Store::of("observer").stateless(),
+    Store::of("shadow").stateless(),
+    Store::of("team").stateless(),
 ];
+
+fn map(file: File) -> io::Result<Box<dyn Mapping>> {
+    Ok(Box::new(Mapped::of_node(&file)?))
+}
+
+/// After a restore, a relay's numbers jump to the time. So a consumer's cursor never names another event.
+fn skip_numbers(disk: &mut Disk<'_>, now: Wall) -> Result<(), Halt> {
+    let file = disk.open(RESTORED_DRAFT, Open::Create)?;
+    disk.truncate(file, 0)?;
+    disk.append_all(file, &restore_record(now))?;
+    disk.sync(file)?;
+    disk.rename(RESTORED_DRAFT, RESTORED)?;
+    Ok(disk.sync_dir(".")?)
+}
 
 /// Does what `archive verify` does.
 fn verify_archive(folder: &Path, disk: &mut Disk<'_>) -> Result<(), Halt> {

@@ -16,8 +16,6 @@ use tokio::runtime::Runtime;
 const DEADLINE: Duration = Duration::from_secs(5);
 /// Until the answer is yes, a cordon outlasts its check by this time, so that an interrupted check leaves none.
 const CORDON_LEASE: Duration = Duration::from_secs(5);
-/// Roles that have no data of their own.
-const STATELESS: [&str; 8] = ["rls", "dss_controller", "manager", "egress", "proxy", "observer", "shadow", "team"];
 
 /// The reason for a yes, or for a no.
 type Answer = Result<String, String>;
@@ -36,7 +34,7 @@ fn check(cluster: &Cluster, node: usize, removal: Removal, intent: Intent) -> An
         _ if cluster.has_engine(role) || (role == "bookie" && cluster.has_engine("rls")) => {
             return Ok(format!("its engine has the data{}", outage(cluster, role)));
         }
-        _ if STATELESS.contains(&role) => return Ok(format!("it has no data{}", outage(cluster, role))),
+        _ if cluster.is_stateless(node) => return Ok(format!("it has no data{}", outage(cluster, role))),
         ("rcs", Removal::Replace) => lost_member,
         (_, Removal::Replace) => return Ok("the operator gives up its data".to_owned()),
         ("territory", _) => host,
@@ -123,17 +121,20 @@ fn cordon_edge(survey: &Survey<'_>) -> Answer {
         // If this request fails, the check still lifts the cordon when it ends, or warns of it.
         let _ = survey.runtime.block_on(client.control_cordon(survey.node, CordonControl::Limit(CORDON_LEASE)));
     }
-    explain_cordon(reply)
+    explain_cordon(survey.node, reply)
 }
 
 fn cordon_only_edge(survey: &Survey<'_>) -> Answer {
     let client = edge::real::Client::new(&survey.peers).map_err(unknown)?;
     let reply = survey.runtime.block_on(client.cordon_provisionally(survey.node));
-    explain_cordon(reply).map(|why| format!("{why}, or until `cluster up`"))
+    explain_cordon(survey.node, reply).map(|why| format!("{why}, or until `cluster up`"))
 }
 
-fn explain_cordon(reply: Result<Cordoned, edge::real::CordonError>) -> Answer {
+fn explain_cordon(node: &str, reply: Result<Cordoned, edge::real::CordonError>) -> Answer {
     match reply {
+        Ok(Cordoned::Empty(Duration::MAX)) => {
+            Ok(format!("it has delivered all records, and stores no new ones until `cluster up {node}`"))
+        }
         Ok(Cordoned::Empty(lasts)) => {
             Ok(format!("it has delivered all records, and accepts no new ones for {} s", lasts.as_secs()))
         }

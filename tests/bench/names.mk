@@ -57,10 +57,13 @@ bench/archive: ## Compares archive layouts for size and read cost, and checks ho
 	(grep -rhoE '^ *//[/!] .*' --include='*.rs' $(SOURCES); find $(SOURCES) -name '*.md' -exec cat {} +) | $(TARGET)/release/examples/reduction
 	cargo run --release --locked -p stormproof-systems --features archive-real --example growth
 
-bench/relay: ## Runs a relay and its archive with 1 and 10 million known accounts, through bursts and kills. Needs 5 GB in TMPDIR.
+bench/relay: ## Runs a relay and its archive with 1 and 10 million known accounts, through bursts and kills. Needs 5 GB in TMPDIR. SCALE='servers 10000' follows that many servers instead.
 	cargo build --release --locked
 	cargo build --release --locked -p stormproof-systems --features archive-real,atproto-real --example scale
 	$(TARGET)/release/examples/scale $(TARGET)/release/stormproof $(SCALE)
+
+bench/identities: ## Measures a look-up among 10 million identities in the mapped table, beside a bare random read.
+	cargo run --release --locked -p stormproof-systems --features archive-real --example lookups
 
 bench/audit: ## Measures how well the audit detects events that an AT Protocol relay omits, over a thousand runs.
 	cargo run --quiet $(RELEASE_TESTS) --example audit-table

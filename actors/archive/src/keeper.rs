@@ -155,6 +155,12 @@ impl Keeper {
         };
         let Batch { mut messages, cursor } = self.joiner.join(batch);
         let is_foreign = messages.first() == Some(&parts::unverified());
+        let source = if is_foreign { parts::source_in(&messages) } else { Some(0) };
+        if let Some(source) = source.filter(|source| *source != self.store.source())
+            && !self.switch_to(source, ctx)?
+        {
+            return Ok(());
+        }
         let (count_max, bytes_max) =
             if is_foreign { FOREIGN_BACKLOG } else { (batch_max(ctx), ctx.message_bytes_max() / 2) };
         let bytes: usize = messages.iter().map(|message| message.len()).sum();
@@ -196,6 +202,25 @@ impl Keeper {
             self.subscribe(ctx);
         }
         Ok(())
+    }
+
+    /// Another relay has replied. Returns whether its reply counts, which it does not if it follows the former one's cursor.
+    fn switch_to(&mut self, source: u64, ctx: &mut Ctx<'_, Node>) -> Result<bool, Halt> {
+        let had_cursor = self.cursor() > 0;
+        // Events that wait have the old numbers, so the switch waits for them.
+        if self.screen.is_empty() {
+            if had_cursor {
+                missed("its cursor is not known to be from this relay", ctx);
+            }
+            self.store.switch_to(source, &mut ctx.disk())?;
+            self.screen.forget_keys();
+            (self.read_ahead, self.joiner) = (None, Joiner::default());
+        }
+        let counts = !had_cursor && self.store.source() == source;
+        if !counts {
+            ctx.set_timer(Timer::Reconnect, if self.screen.is_empty() { WORK_PAUSE } else { self.config.patience });
+        }
+        Ok(counts)
     }
 
     /// Some relays send neither `OutdatedCursor` nor `FutureCursor`. This adds what the first event of a connection implies.

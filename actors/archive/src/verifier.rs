@@ -3,7 +3,7 @@
 //! The verifier does no I/O. Its owner [pushes](Verifier::push) batches, [looks up](Verifier::next_lookup) the keys that it asks
 //! for, and [pops](Verifier::pop) the batches in order. Keys of later batches are looked up while the first one waits.
 //!
-//! Only an account's current key counts, since a replaced one may have been stolen. A remembered key stands for it until an
+//! Only an account's current key counts here; the owner may then try [the former ones](crate::former_keys). A remembered key stands for it until an
 //! `#identity` or a gap, and an event is refused only after a lookup that began when the event was there.
 
 #[cfg(test)]
@@ -78,6 +78,9 @@ pub enum Reason {
     /// See [`Novelty::Superseded`](crate::store::Novelty::Superseded).
     #[error("the archive has later events of its account")]
     Superseded,
+    /// It may be genuine.
+    #[error("it is not signed with the account's current key, and the former ones cannot be looked up")]
+    NoHistory,
 }
 
 /// The result of a lookup.
@@ -308,7 +311,7 @@ pub fn is_in_directory(did: &str) -> bool {
 }
 
 /// Checks all of a commit or `#sync` but its signature. Other messages are not signed.
-fn read_signed<'f>(frame: &Frame<'f>, now: Wall) -> Result<Option<Commit<'f>>, Reason> {
+pub(crate) fn read_signed<'f>(frame: &Frame<'f>, now: Wall) -> Result<Option<Commit<'f>>, Reason> {
     let commit = match frame {
         Frame::Commit(event) if event.prev_data.is_some() => read_proven(event),
         // The store then compares the account's records with the tree.

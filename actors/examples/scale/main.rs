@@ -4,6 +4,8 @@
 //! The first half of the commits comes at once and gives the rate. The second half comes in bursts, with a kill in the middle of
 //! each, and with repeats of old commits. The run fails if a commit is missing or doubled, or the directory is asked. It also
 //! fails if ten times the accounts cost more than 1.5 times the processor time for a commit, or the memory of any process.
+//!
+//! `scale PROGRAM servers COUNT` follows that many servers instead, each over a connection of its own.
 #![allow(clippy::disallowed_types, clippy::disallowed_methods, reason = "a measurement")]
 
 mod audit;
@@ -36,9 +38,19 @@ const RETRY: Retry =
 const KILLS: [&str; 5] = [RELAY, ARCHIVE, FRONT, GATEWAY, RELAY];
 /// The factor by which costs may grow with ten times the accounts.
 const GROWTH_MAX: f64 = 1.5;
+/// The servers in one request.
+const CRAWL_MAX: usize = 500;
+/// For how long the idle processes are measured.
+const IDLE: Duration = Duration::from_secs(10);
 
 fn main() -> ExitCode {
     let args: Vec<String> = std::env::args().skip(1).collect();
+    if let [program, mode, count] = &args[..]
+        && let ("servers", Ok(count)) = (mode.as_str(), count.parse())
+    {
+        runtime().block_on(follow_servers(Path::new(program), count));
+        return ExitCode::SUCCESS;
+    }
     let numbers: Vec<usize> = args.iter().skip(1).map(|number| number.parse().unwrap_or(0)).collect();
     let commits = numbers.first().copied().unwrap_or(100_000);
     let sizes = if numbers.len() > 1 { &numbers[1..] } else { &[1_000_000, 10_000_000] };
@@ -48,15 +60,14 @@ fn main() -> ExitCode {
         eprintln!("usage: scale PROGRAM [COMMITS [ACCOUNTS...]], in multiples of {step} and of half the commits");
         return ExitCode::from(2);
     }
-    let traffic = Traffic::new(commits / 2);
+    let traffic = Traffic::new(commits / 2, SERVERS);
     let bytes: usize = traffic.commits.iter().map(|commit| commit.len()).sum();
     println!("{commits} commits of {} bytes on average, {SERVERS} servers, {} cores", bytes / commits, cores());
     let mut costs = Vec::new();
     for &accounts in sizes {
-        let runtime =
-            tokio::runtime::Builder::new_multi_thread().worker_threads(1).enable_all().build().expect(SURPRISE);
-        runtime.block_on(async {
+        runtime().block_on(async {
             let mut run = Run::start(Path::new(&args[0]), &traffic, accounts).await;
+            assert_eq!(run.known_accounts().await, accounts as u64);
             let microseconds = run.measure_rate().await;
             run.kill_during_bursts().await;
             let mut heap = run.nodes.heap.clone();
@@ -67,6 +78,29 @@ fn main() -> ExitCode {
     }
     let excesses: usize = costs.windows(2).map(|pair| report_growth(&pair[0], &pair[1])).sum();
     if excesses == 0 { ExitCode::SUCCESS } else { ExitCode::FAILURE }
+}
+
+fn runtime() -> tokio::runtime::Runtime {
+    tokio::runtime::Builder::new_multi_thread().worker_threads(1).enable_all().build().expect(SURPRISE)
+}
+
+/// Each server has one account, which commits once to show that it is connected, and again after a pause.
+async fn follow_servers(program: &Path, count: usize) {
+    let traffic = Traffic::new(count, count);
+    let mut run = Run::start(program, &traffic, count).await;
+    let before = run.nodes.processor_seconds();
+    tokio::time::sleep(IDLE).await;
+    let mut idle = run.nodes.processor_seconds();
+    for (name, used) in &mut idle {
+        *used = (*used - before[name]) * 100.0 / IDLE.as_secs_f64();
+    }
+    let began = Instant::now();
+    run.network.publish(&traffic.commits, count..2 * count);
+    run.wait_for_both(2 * count).await;
+    assert_eq!(run.consumer.borrow().doubled, 0);
+    println!("{count} servers: a commit of each reaches the consumer and the archive in {:.1?}", began.elapsed());
+    println!("  percent of a core when idle: {}", by_process(&idle));
+    println!("  peak heap in MiB: {}", by_process(&run.nodes.heap));
 }
 
 /// The processor time for a commit and the peak heap, by process.
@@ -135,10 +169,12 @@ struct Run<'t> {
 
 impl<'t> Run<'t> {
     async fn start(program: &Path, traffic: &'t Traffic, accounts: usize) -> Run<'t> {
-        let (network, began) = (Network::start().await, Instant::now());
+        let (network, began) = (Network::start(traffic.servers).await, Instant::now());
         let mut nodes = Nodes::new(program, &network.directory, cores());
         nodes.start(RELAY);
-        nodes.client("relay").ask(Crawl { servers: network.servers.clone() }, RETRY).await.expect(SURPRISE);
+        for servers in network.servers.chunks(CRAWL_MAX) {
+            nodes.client("relay").ask(Crawl { servers: servers.to_vec() }, RETRY).await.expect(SURPRISE);
+        }
         nodes.kill(RELAY);
         traffic.preload(accounts, &network.servers, &nodes.disk(RELAY));
         let files = std::fs::read_dir(nodes.disk(RELAY)).expect(SURPRISE);
@@ -149,9 +185,8 @@ impl<'t> Run<'t> {
             nodes.start(name);
         }
         let mut run = Run { traffic, network, consumer: network::consume(&nodes.front), nodes };
-        run.network.publish(&traffic.commits, 0..SERVERS);
-        run.wait_for_both(SERVERS).await;
-        assert_eq!(run.known_accounts().await, accounts as u64);
+        run.network.publish(&traffic.commits, 0..traffic.servers);
+        run.wait_for_both(traffic.servers).await;
         run
     }
 

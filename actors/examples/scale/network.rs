@@ -1,6 +1,6 @@
 //! Stand-ins on loopback for the servers and the directory, and a consumer.
 
-use crate::traffic::{self, SERVERS};
+use crate::traffic;
 use crate::usage::SURPRISE;
 use atproto::wire::Frame;
 use futures_util::{SinkExt, StreamExt};
@@ -23,12 +23,12 @@ pub struct Network {
 }
 
 impl Network {
-    pub async fn start() -> Network {
+    pub async fn start(count: usize) -> Network {
         let lookups = Arc::new(AtomicU64::new(0));
         let counter = Arc::clone(&lookups);
         let directory = listen(move |stream| count_lookup(stream, Arc::clone(&counter))).await;
         let (mut servers, mut streams) = (Vec::new(), Vec::new());
-        for _ in 0..SERVERS {
+        for _ in 0..count {
             let (sender, events) = watch::channel(Events::new());
             servers.push(listen(move |stream| serve(stream, events.clone())).await);
             streams.push(sender);
@@ -39,7 +39,7 @@ impl Network {
     /// Puts commits on their servers' streams, all at once.
     pub fn publish(&self, commits: &[Arc<[u8]>], numbers: impl Iterator<Item = usize>) {
         for number in numbers {
-            self.streams[number % SERVERS].send_modify(|events| events.push(Arc::clone(&commits[number])));
+            self.streams[number % self.streams.len()].send_modify(|events| events.push(Arc::clone(&commits[number])));
         }
     }
 }

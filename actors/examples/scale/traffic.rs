@@ -25,6 +25,7 @@ const FIRST_REV: u64 = 1_700_000_000_000_000;
 /// Every writer makes two commits, far apart, so the relay has to read nearly every account from disk.
 pub struct Traffic {
     writers: Vec<Writer>,
+    pub servers: usize,
     pub commits: Vec<Arc<[u8]>>,
 }
 
@@ -75,11 +76,11 @@ pub fn number(message: &[u8]) -> Option<usize> {
 }
 
 impl Traffic {
-    pub fn new(writers: usize) -> Traffic {
+    pub fn new(writers: usize, servers: usize) -> Traffic {
         let words = (0..1 << 20).flat_map(|at: u32| hash(hash(at) % 2_000).to_le_bytes());
         let text: Vec<u8> = words.map(|byte| b'a' + byte % 26).collect();
         let mut turns: Vec<usize> = (0..writers).collect();
-        turns.sort_by_key(|turn| hash(turn / SERVERS));
+        turns.sort_by_key(|turn| hash(turn / servers));
         let mut commits = vec![Arc::default(); 2 * writers];
         let write = |(writer, turn): (usize, usize)| {
             let secret = *Cid::of_raw(&writer.to_le_bytes()).as_bytes().last_chunk().expect(SURPRISE);
@@ -96,7 +97,7 @@ impl Traffic {
             }
             Writer { key, head }
         };
-        Traffic { writers: turns.into_iter().enumerate().map(write).collect(), commits }
+        Traffic { writers: turns.into_iter().enumerate().map(write).collect(), servers, commits }
     }
 
     /// Fills a relay's disk. Idle accounts borrow a writer's key and head, which makes them no smaller.
@@ -112,7 +113,7 @@ impl Traffic {
             for idle in 0..each {
                 table.put(Name::of(&did(number, idle).parse().expect(SURPRISE)), &identity, now).expect(SURPRISE);
             }
-            identities.push((writer.key.public().to_did_key(), servers[number % SERVERS].clone()));
+            identities.push((writer.key.public().to_did_key(), servers[number % self.servers].clone()));
         }
         drop(table);
         let account = |number: usize| {

@@ -48,7 +48,8 @@ fn put(setup: &Running, count: usize) {
 }
 
 fn await_ledger(setup: &Running, count: usize) {
-    await_output(setup, "edge ledger", |is_ok, said| is_ok && said.lines().count() == count);
+    let rows = |said: &str| said.lines().filter(|line| !line.starts_with("note:")).count();
+    await_output(setup, "edge ledger", |is_ok, said| is_ok && rows(said) == count);
 }
 
 /// A stopped cluster whose ledger has the sealed records 2 to 100.
@@ -120,6 +121,87 @@ fn a_restore_of_a_damaged_ledger_keeps_the_records_that_came_after_the_backup() 
     setup.expect("cluster up", 0, "");
     assert_eq!(setup.expect("edge ledger --from 3", 0, ""), before);
     setup.expect("cluster status", 0, "");
+}
+
+/// A stopped cluster with a backup of 10 records, after which it has got 200 more. Returns all rows.
+fn grown_ledger(test: &str) -> (Running, Vec<String>) {
+    let setup = Running::start(test, EDGE, SETTINGS);
+    put(&setup, 10);
+    await_ledger(&setup, 10);
+    for line in ["cluster down", "cluster backup monday", "cluster up"] {
+        setup.expect(line, 0, "");
+    }
+    put(&setup, 200);
+    await_ledger(&setup, 210);
+    let rows = setup.expect("edge ledger", 0, "").lines().map(str::to_owned).collect();
+    setup.expect("cluster check edge-0 --wait", 0, "");
+    setup.expect("cluster up edge-0", 0, "");
+    setup.expect("cluster down", 0, "");
+    (setup, rows)
+}
+
+/// `LSN:ID` of a row.
+fn position(row: &str) -> String {
+    Vec::from_iter(row.split(' ').take(2)).join(":")
+}
+
+#[test]
+fn a_short_ledger_is_refused_and_a_restore_counts_its_loss_and_reuses_no_number() {
+    let (setup, rows) = grown_ledger("short-ledger");
+    let log = files(&setup, "primary-0", "ledger.log").pop().unwrap();
+    let bytes = fs::read(&log).unwrap();
+    fs::write(&log, &bytes[..bytes.len() / 2]).unwrap();
+    setup.expect("cluster backup tuesday", 1, "went up to 210 when the node stopped");
+    setup.expect("cluster up primary-0", 1, "went up to 210 when the node stopped");
+    let restored = setup.command(&["cluster", "restore", "monday"]).output().unwrap();
+    setup.expect("cluster up", 0, "");
+    let kept = setup.expect("edge ledger", 0, "").lines().count();
+    let loss = format!("could not keep {} records", 210 - kept);
+    assert!(crate::program::printed(&restored).contains(&loss));
+    setup.expect("cluster status", 1, &loss);
+    put(&setup, 1);
+    await_ledger(&setup, kept + 1);
+    for resumed in ["--from 211".to_owned(), format!("--after {}", position(&rows[209]))] {
+        assert!(setup.expect(&format!("edge ledger {resumed}"), 0, "").starts_with("211 "));
+    }
+    setup.expect("edge ledger --from 213", 5, "ends before LSN 212");
+}
+
+#[test]
+fn after_a_lost_disk_the_ledger_refuses_numbers_that_may_have_changed_their_meaning() {
+    let (setup, rows) = grown_ledger("reused-numbers");
+    fs::remove_dir_all(setup.folder.join("data/primary-0/disk")).unwrap();
+    setup.expect("cluster restore monday", 0, "");
+    setup.expect("cluster up", 0, "");
+    put(&setup, 30);
+    await_ledger(&setup, 40);
+    for line in ["edge ledger --from 12", "edge trim --before 12"] {
+        setup.expect(line, 5, "the numbers from 11 on");
+    }
+    setup.expect(&format!("edge ledger --after {}", position(&rows[11])), 5, "replaced or restored");
+    setup.expect(&format!("edge trim --before {}", position(&rows[11])), 5, "replaced or restored");
+    assert_eq!(setup.expect("edge ledger --from 11", 0, "").lines().count(), 30);
+    assert_eq!(setup.expect(&format!("edge ledger --after {}", position(&rows[4])), 0, "").lines().count(), 35);
+    for line in ["cluster down primary-0", "cluster replace primary-0", "cluster up"] {
+        setup.expect(line, 0, "");
+    }
+    setup.expect("edge ledger --from 2", 5, "the numbers from 1 on");
+}
+
+#[test]
+fn a_short_file_of_a_backlog_fails_a_backup() {
+    let setup = Running::prepare("short-backlog", EDGE, SETTINGS);
+    setup.expect("cluster up edge-0", 0, "");
+    put(&setup, 100);
+    setup.expect("cluster down", 0, "");
+    for file in files(&setup, "edge-0", "backlog1.log") {
+        let bytes = fs::read(&file).unwrap();
+        for kept in [0, bytes.len() / 2] {
+            fs::write(&file, &bytes[..kept]).unwrap();
+            setup.expect("cluster backup monday edge-0", 1, file.file_name().unwrap().to_str().unwrap());
+        }
+        fs::write(&file, bytes).unwrap();
+    }
 }
 
 #[test]

@@ -117,6 +117,34 @@ fn a_machine_without_its_data_is_refused_by_the_others() {
 }
 
 #[test]
+fn a_volume_that_takes_the_roster_with_it_is_missed() {
+    let site = Site::new("parent", &["edge-0", "primary-0"]);
+    site.shell("(echo \"data = 'volume/data'\"; cat cluster.toml) > new.toml; mv new.toml cluster.toml");
+    site.cluster("up edge-0");
+    site.0.check(&["edge", "put", "reading"], 0);
+    site.cluster("down");
+    site.shell("mv volume aside; mkdir volume");
+    site.refused("up edge-0", "lacks the data that edge-0 had");
+    site.shell("rm -r volume; mv aside volume; rm -r volume/data");
+    site.cluster("up edge-0");
+}
+
+#[test]
+fn without_a_place_for_the_roster_a_first_start_is_explicit() {
+    let site = Site::new("explicit", &["edge-0", "primary-0"]);
+    // Root may write anywhere, so for root the file itself says that no roster lasts.
+    let lock = "if [ \"$(id -u)\" = 0 ]; then sed -i '1i existing = true' cluster.toml; else chmod a-w .; fi";
+    site.shell(&format!("mkdir data; {lock}"));
+    site.refused("up edge-0", "stormproof node --init --node edge-0");
+    site.0.expect("node --init --node edge-0", 0, "");
+    site.cluster("up edge-0; down");
+    site.0.expect("node --init --node edge-0", 22, "is not empty");
+    site.shell("rm -r data/edge-0");
+    site.refused("up edge-0", "mount the volume");
+    site.shell("chmod u+w .");
+}
+
+#[test]
 fn machines_must_restore_the_same_backup_together() {
     let site = Site::new("mixed", &NODES);
     site.start_primary("b.toml", "b");

@@ -7,6 +7,7 @@
     reason = "the tests start programs and write files, and a helper that fails should fail its test"
 )]
 
+mod answers;
 mod archive;
 mod atproto;
 mod chapters;

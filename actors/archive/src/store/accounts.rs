@@ -56,6 +56,8 @@ pub(super) struct Accounts {
     statuses: Table,
     indexed: BTreeMap<u64, u64>,
     /// The statuses that have changed since the last checkpoint.
+    /// Why the stored index could not be opened.
+    unloaded: Option<SegmentError>,
     changed: BTreeMap<String, Status>,
     /// The records that were taken since merges last advanced.
     pub new_records: usize,
@@ -95,9 +97,11 @@ impl Accounts {
             indexed: stored.indexed,
             changed: BTreeMap::new(),
             new_records: 0,
+            unloaded: None,
         };
         accounts.statuses.load(&stored.statuses, disk)?;
         if let Err(error) = accounts.index.load(&stored.index, disk) {
+            accounts.unloaded = Some(error.clone());
             news.push(accounts.drop_index(error, disk)?);
         }
         Ok(accounts)
@@ -159,6 +163,10 @@ impl Accounts {
 
     pub fn verify(&self, disk: &mut Disk<'_>) -> Result<(), SegmentError> {
         self.statuses.verify(disk)?;
+        // A missing file is how an operator asks for a new index.
+        if let Some(damage @ SegmentError::Damaged(_)) = &self.unloaded {
+            return Err(damage.clone());
+        }
         self.index.verify(disk)
     }
 }

@@ -61,6 +61,8 @@ pub(super) enum Entry {
     Suspect(String),
     /// The stream was read up to this event, which is not stored.
     Cursor(u64),
+    /// The relay whose numbers the cursor has. Checkpoints repeat it.
+    Source(u64),
 }
 
 /// The last erasure.
@@ -183,7 +185,12 @@ impl Recovered {
                 self.has_leftovers |= self.tail.len() > self.pending_marks.len();
                 self.tail = std::mem::take(&mut self.pending_marks);
             }
-            Entry::Marked(_) | Entry::Survey(_) | Entry::Backfill(_) | Entry::Provenance(_) | Entry::Suspect(_) => {
+            Entry::Marked(_)
+            | Entry::Survey(_)
+            | Entry::Backfill(_)
+            | Entry::Provenance(_)
+            | Entry::Suspect(_)
+            | Entry::Source(_) => {
                 self.pending_marks.push(entry.clone());
                 self.tail.push(entry);
             }

@@ -141,6 +141,18 @@ impl Store {
         self.set_holes(holes, disk)
     }
 
+    /// The [relay](atproto::stream::parts::source) whose numbers the cursor has. It is 0 for the cluster's own, and for
+    /// captures.
+    pub(crate) fn source(&self) -> u64 {
+        self.source
+    }
+
+    /// The stream comes from another relay now, and so [begins anew](Store::begin_anew) unless nothing was read yet.
+    pub(crate) fn switch_to(&mut self, source: u64, disk: &mut Disk<'_>) -> Result<(), StoreError> {
+        let anew = (self.cursor() > 0).then_some(Entry::Anew);
+        self.commit(anew.into_iter().chain([Entry::Source(source)]).collect(), disk)
+    }
+
     /// A node gets no captures, but it can survey the accounts.
     pub(crate) fn treat_holes_as_gap(&mut self, disk: &mut Disk<'_>) -> Result<(), StoreError> {
         if self.provenance.holes.is_empty() { Ok(()) } else { self.commit(vec![Entry::Gap], disk) }

@@ -3,6 +3,7 @@
 //! Such an event travels in parts, one for each request. Sequence numbers have 53 bits, and the upper bits of a cursor select
 //! the part. So the sender keeps no state, and any request can be repeated.
 
+use crate::identity::document::{address, without_default_port};
 use crate::message::Batch;
 use crate::wire::frame::{FRAME_BYTES_MAX, Frame, Notice, SEQ_LIMIT};
 use contract::{Blob, codec};
@@ -12,6 +13,9 @@ use serde::{Deserialize, Serialize};
 pub const SKIPPED: &str = "FrameSkipped";
 /// The name of the notice that starts a gateway's first reply from a new connection.
 pub(crate) const RECONNECTED: &str = "Reconnected";
+
+/// The name of the notice that says which relay a gateway reads.
+const SOURCE: &str = "Source";
 
 /// Starts a part. No CBOR value starts with this byte.
 const MAGIC: &[u8] = b"\xffpart/1";
@@ -41,6 +45,20 @@ pub fn reconnected() -> Blob {
 /// The notice that starts each reply that an archive gets from somebody else's relay. Nobody has verified those events.
 pub fn unverified() -> Blob {
     Frame::Info(Notice { name: "Unverified", message: None }).encode().into()
+}
+
+/// The notice that names somebody else's relay in each reply to an archive, by a hash of its URL.
+pub fn source(url: &str) -> Blob {
+    let hash = blake3::hash(without_default_port(&address(url)).as_bytes()).to_hex();
+    Frame::Info(Notice { name: SOURCE, message: Some(&hash[..16]) }).encode().into()
+}
+
+/// The hash in the first such notice of a reply. The gateway's precedes any that the relay itself has sent.
+pub fn source_in(messages: &[Blob]) -> Option<u64> {
+    messages.iter().take(3).find_map(|message| match Frame::decode(message) {
+        Ok(Frame::Info(Notice { name: SOURCE, message })) => u64::from_str_radix(message?, 16).ok(),
+        _ => None,
+    })
 }
 
 /// The sequence number in a cursor that may select a part.

@@ -91,6 +91,20 @@ pub enum Followed {
     Replaced,
 }
 
+/// A reader that has only a log sequence number asks whether that still means what it did.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Measure;
+request!(Measure => Numbers = "edge.measure/1");
+
+/// The ledger's reply to [`Measure`].
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Numbers {
+    /// The number of the next record.
+    pub next: u64,
+    /// From this number on, the ledger has had other records before.
+    pub reused_from: Option<u64>,
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -137,6 +151,7 @@ mod tests {
             let record = Record { id, taken_at: contract::Wall(0), payload: vec![7; seed as usize % 9].into() };
             let page = Rows { rows: vec![(lsn, record); seed as usize % 4], next: cursor.digest };
             check_codec(&Follow::new(cursor, other), seed);
+            check_codec(&Numbers { next: lsn, reused_from: cursor.digest }, seed);
             check_codec(&[Followed::Rows { cursor, page, timeline: other }, Followed::Replaced], seed);
             check_codec(&[Cordon::default(), Cordon::PROVISIONAL], seed);
             let lasts = contract::Duration::from_nanos(other);

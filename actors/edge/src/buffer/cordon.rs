@@ -20,7 +20,7 @@ const DRAFT: &str = "cordoned-new";
 pub(super) struct State {
     until: Option<Time>,
     is_provisional: bool,
-    /// Whether an operator may have been told that the buffer is empty, and relies on the cordon.
+    /// Whether an operator may have been told that the buffer is empty, and relies on the cordon. It then never runs out.
     is_promised: bool,
 }
 
@@ -30,7 +30,7 @@ impl Buffer {
         self.cordon.until.is_some() && !self.config.planted.has(Defect::IgnoresCordon)
     }
 
-    /// Starts a cordon from before the restart over, since the wall clock cannot be trusted to say how much of it is left.
+    /// Only a promised cordon has a marker.
     pub(super) fn resume_cordon(&mut self, ctx: &mut Ctx<'_, Self>) -> Result<(), Halt> {
         if ctx.disk().exists(MARKER)? {
             self.begin_cordon(ctx);
@@ -45,7 +45,7 @@ impl Buffer {
     /// Ends a cordon that was lifted or has run out.
     pub(super) fn expire_cordon(&mut self, ctx: &mut Ctx<'_, Self>) {
         let is_lifted = self.cordon.is_provisional && matches!(ctx.disk().exists(PROVISIONAL_MARKER), Ok(false));
-        if is_lifted || self.cordon.until.is_some_and(|until| until <= ctx.now()) {
+        if is_lifted || (!self.cordon.is_promised && self.cordon.until.is_some_and(|until| until <= ctx.now())) {
             self.end_cordon(ctx);
         }
     }
@@ -62,20 +62,21 @@ impl Buffer {
             self.nudge(ctx);
             return Cordoned::Holds(held as u64);
         }
-        self.cordon.is_promised = true;
         let marker = if self.cordon.is_provisional { PROVISIONAL_MARKER } else { MARKER };
-        match write_marker(marker, &mut ctx.disk()) {
-            Ok(()) => Cordoned::Empty(self.config.cordon_for),
-            Err(_) => Cordoned::NotDurable,
+        if write_marker(marker, &mut ctx.disk()).is_err() {
+            return Cordoned::NotDurable;
         }
+        self.cordon.is_promised = true;
+        Cordoned::Empty(Duration::MAX)
     }
 
     pub(super) fn on_control(&mut self, control: CordonControl, ctx: &mut Ctx<'_, Self>) -> Option<Duration> {
         let now = ctx.now();
         let left = self.cordon.until?.since(now);
         let left = match control {
-            CordonControl::Limit(limit) if !self.cordon.is_promised => left.min(limit),
             CordonControl::Lift => Duration::ZERO,
+            _ if self.cordon.is_promised => return Some(Duration::MAX),
+            CordonControl::Limit(limit) => left.min(limit),
             _ => left,
         };
         if left.is_zero() {

@@ -51,7 +51,7 @@ component::config! {
         batch_records: usize = count(32, 1..=64, "records in a page of a pass"),
         batch_bytes: usize = bytes(65_536, 1_024..=262_144, "payload in a page of a pass; one record is always given"),
         gate_timeout: Duration = millis(10_000, 500..=60_000, "timeout after which another worker takes over a pass"),
-        cordon_for: Duration = millis(900_000, 5_000..=86_400_000, "how long an edge confirms only delivered records after `cluster check`"),
+        cordon_for: Duration = millis(900_000, 5_000..=86_400_000, "how long a cordon lasts whose `cluster check` has not said yes"),
         planted: Planted = planted(),
     }
 }

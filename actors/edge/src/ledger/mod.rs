@@ -15,16 +15,18 @@ mod offline;
 mod readers;
 mod reading;
 mod recovery;
+mod reuse;
 mod sealed;
 #[cfg(test)]
 mod tests;
 mod timelines;
 mod upkeep;
 
-pub use offline::{carry, verify};
+pub use offline::{carry, roll_back, verify};
 pub use readers::Readers;
+pub use reuse::REUSED_FROM;
 
-use crate::cursor::Follow;
+use crate::cursor::{Follow, Measure, Numbers};
 use crate::message::{Fetch, Locate, Record, Scan, Submit, Submitted};
 use crate::places::Places;
 use crate::planted::Planted;
@@ -79,6 +81,8 @@ component::hears! {
         Follow(Request<Follow>),
         /// An operator deletes old records.
         Trim(Request<Trim>),
+        /// A reader checks a bare number.
+        Measure(Request<Measure>),
     }
 }
 
@@ -141,6 +145,10 @@ impl Ledger {
             Heard::Fetch(Request { call, question: Fetch(id) }) => call.reply(self.fetch(id, ctx)?, ctx),
             Heard::Locate(Request { call, question: Locate(ids) }) => call.reply(self.locate(&ids, ctx)?, ctx),
             Heard::Follow(Request { call, question }) => self.on_follow(call, question, ctx)?,
+            Heard::Measure(Request { call, .. }) => {
+                let reused_from = reuse::first(&mut ctx.disk()).map_err(Unserved::Refused)?;
+                call.reply(Numbers { next: self.log.next(), reused_from }, ctx);
+            }
             Heard::Trim(Request { call, question }) => {
                 if let Some(trimmed) = self.on_trim(question, ctx)? {
                     call.reply(trimmed, ctx);

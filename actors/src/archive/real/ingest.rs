@@ -5,23 +5,29 @@
 
 use super::capture::{self, Capture};
 use super::folder::{Error, Folder};
+use archive::former_keys::FormerKeys;
 use archive::rules;
 use archive::segment::Subject;
 use archive::store::{Novelty, event_number};
 use archive::verifier::{KEYS_MAX, Reason, Resolution, Screened, Verdict, Verifier};
 use atproto::wire::Frame;
-use contract::Blob;
-use std::collections::BTreeMap;
+use contract::{Blob, Wall};
+use std::collections::{BTreeMap, BTreeSet};
 use std::io::Read;
 use std::path::PathBuf;
 
-/// A source of the accounts' current keys.
+/// A source of the accounts' keys.
 pub trait Keys {
     /// Looks up accounts, and returns the results in their order.
     ///
     /// # Errors
     /// [`Error::Directory`] if it does not wait for the directory any longer.
     fn look_up(&mut self, dids: &[String]) -> Result<Vec<Resolution>, Error>;
+
+    /// The same for their former keys. `None` stands for an account whose audit log cannot be had.
+    fn look_up_former(&mut self, dids: &[String]) -> Vec<Option<FormerKeys>> {
+        vec![None; dids.len()]
+    }
 }
 
 /// What has become of the messages.
@@ -39,6 +45,8 @@ pub struct Counts {
     pub refused: BTreeMap<String, (u64, u64, String)>,
     /// The refused events that are valid, but come too late to be added.
     pub superseded: u64,
+    /// The refused events that may be genuine, because a lookup has failed.
+    pub undecided: u64,
 }
 
 /// An ingest in progress.
@@ -48,6 +56,8 @@ pub struct Ingest<'a> {
     verifier: Verifier<()>,
     /// Whether the user has said that the input does not continue the archive's stream.
     is_anew: bool,
+    /// The accounts whose `#identity` has come.
+    announced: BTreeSet<String>,
     pending: Pending,
     counts: Counts,
 }
@@ -71,8 +81,8 @@ impl<'a> Ingest<'a> {
         if keys.is_none() && folder.store().is_verified() {
             return Err(Error::NeedsKeys(folder.dir.display().to_string()));
         }
-        let verifier = Verifier::new(KEYS_MAX);
-        Ok(Ingest { folder, keys, verifier, is_anew: false, pending: Pending::default(), counts: Counts::default() })
+        let (verifier, (announced, pending, counts)) = (Verifier::new(KEYS_MAX), Default::default());
+        Ok(Ingest { folder, keys, verifier, is_anew: false, announced, pending, counts })
     }
 
     /// The results so far.
@@ -209,8 +219,32 @@ impl<'a> Ingest<'a> {
             for (did, resolution) in dids.iter().zip(keys.look_up(&dids)?) {
                 self.verifier.resolve(did, resolution);
             }
-            if let Some((screened, ())) = self.verifier.pop(now) {
+            if let Some((mut screened, ())) = self.verifier.pop(now) {
+                self.try_former_keys(&mut screened, now);
                 return Ok(screened);
+            }
+        }
+    }
+
+    fn try_former_keys(&mut self, screened: &mut [Screened], now: Wall) {
+        let Some(keys) = &mut self.keys else { return };
+        let refused = screened.iter().filter(|it| it.verdict == Verdict::Refused(Reason::Signature));
+        let dids = BTreeSet::from_iter(refused.filter_map(|it| Some(Subject::of(&it.message).ok()?.did.to_owned())));
+        let former = keys.look_up_former(&Vec::from_iter(dids.iter().cloned()));
+        let former = BTreeMap::from_iter(dids.into_iter().zip(former));
+        if self.announced.len() > KEYS_MAX {
+            self.announced.clear();
+        }
+        for Screened { message, verdict } in screened {
+            let Ok(frame) = Frame::decode(message) else { continue };
+            let did = Subject::in_frame(&frame).did;
+            match (&frame, former.get(did).filter(|_| *verdict == Verdict::Refused(Reason::Signature))) {
+                (Frame::Identity(_), _) => _ = self.announced.insert(did.to_owned()),
+                (_, Some(None)) => *verdict = Verdict::Refused(Reason::NoHistory),
+                (_, Some(Some(keys))) if keys.has_signed(message, self.announced.contains(did), now) => {
+                    *verdict = Verdict::Verified;
+                }
+                _ => {}
             }
         }
     }
@@ -238,6 +272,7 @@ impl Counts {
                 Verdict::Known => self.known += 1,
                 Verdict::Refused(reason) => {
                     self.superseded += u64::from(*reason == Reason::Superseded);
+                    self.undecided += u64::from(matches!(reason, Reason::Unresolved | Reason::NoHistory));
                     // Some reasons name a block, and there must not be an entry for each.
                     let why = match reason {
                         Reason::Invalid(_) => "its blocks do not bear out its operations".to_owned(),

@@ -3,10 +3,14 @@
 //! Words have the byte order of the machine, so a file does not open on a machine of the other order.
 
 use archive::words::{Word, Words};
+use host::storage::Mapping;
 use memmap2::{MmapOptions, MmapRaw};
+use rustix::fs::FallocateFlags;
+use rustix::io::Errno;
 use std::fs::{File, OpenOptions, TryLockError};
 use std::io;
 use std::path::Path;
+use std::sync::atomic::Ordering;
 
 const WORD_BYTES: usize = size_of::<Word>();
 
@@ -19,7 +23,7 @@ pub struct Mapped {
 }
 
 impl Mapped {
-    /// A new file of `words` zeros. It takes up space on the disk only where something is written.
+    /// A new file of `words` zeros.
     ///
     /// # Errors
     /// When the file exists, or the system refuses.
@@ -27,7 +31,18 @@ impl Mapped {
         let file = OpenOptions::new().read(true).write(true).create_new(true).open(path)?;
         let bytes = words.checked_mul(WORD_BYTES).and_then(|bytes| u64::try_from(bytes).ok());
         file.set_len(bytes.ok_or(io::ErrorKind::FileTooLarge)?)?;
-        Mapped::over(file)
+        Mapped::over(file).inspect_err(|_| _ = std::fs::remove_file(path))
+    }
+
+    /// The memory in a file of a running node, whose folder is locked.
+    ///
+    /// # Errors
+    /// When the file is empty, or the system refuses.
+    pub fn of_node(file: &File) -> io::Result<Mapped> {
+        if file.metadata()?.len() == 0 {
+            return Err(io::ErrorKind::UnexpectedEof.into());
+        }
+        Ok(Mapped::advised(allocated(file)?, None))
     }
 
     /// The memory in an existing file.
@@ -57,8 +72,7 @@ impl Mapped {
             TryLockError::WouldBlock => io::ErrorKind::WouldBlock.into(),
             TryLockError::Error(error) => error,
         })?;
-        let map = MmapOptions::new().map_raw(&file)?;
-        Ok(Mapped::advised(map, Some(file)))
+        Ok(Mapped::advised(allocated(&file)?, Some(file)))
     }
 
     /// With huge pages, searches in a large table are quicker. Where the system has none for this memory, nothing is
@@ -75,6 +89,29 @@ impl Mapped {
     /// When the disk fails. What is durable is then unknown.
     pub fn flush(&self) -> io::Result<()> {
         self.map.flush()
+    }
+}
+
+/// On a full disk, touching a hole in a mapped file raises SIGBUS. So the holes are filled first, which fails with an error.
+fn allocated(file: &File) -> io::Result<MmapRaw> {
+    let len = file.metadata()?.len();
+    match rustix::fs::fallocate(file, FallocateFlags::empty(), 0, len) {
+        Err(error) if len > 0 && error != Errno::OPNOTSUPP => Err(error.into()),
+        _ => MmapOptions::new().map_raw(file),
+    }
+}
+
+impl Mapping for Mapped {
+    fn read(&self, offset: u64, into: &mut [u8]) -> bool {
+        let (chunks, []) = into.as_chunks_mut::<WORD_BYTES>() else { return false };
+        let first = usize::try_from(offset).ok().filter(|offset| offset.is_multiple_of(WORD_BYTES));
+        let Some(words) = first.and_then(|offset| self.words().get(offset / WORD_BYTES..)?.get(..chunks.len())) else {
+            return false;
+        };
+        for (chunk, word) in chunks.iter_mut().zip(words) {
+            *chunk = word.load(Ordering::Relaxed).to_ne_bytes();
+        }
+        true
     }
 }
 
@@ -95,8 +132,8 @@ impl Words for Mapped {
         let words = self.map.len() / WORD_BYTES;
         // SAFETY: The mapping is readable and writable, at least that long, starts at a page and stays until `self` is
         // dropped. Any bits are a valid `AtomicU64`, and within this process the memory is only ever reached through
-        // this function, so all accesses are atomic. No other process changes or shortens the file as long as it
-        // respects the lock, as every `Mapped` does.
+        // this function, so all accesses are atomic. A node's writes to the file change words as another thread would.
+        // No other process changes or shortens the file as long as it respects the lock of the file or of the node.
         unsafe { std::slice::from_raw_parts(self.map.as_mut_ptr().cast::<Word>(), words) }
     }
 }
@@ -105,6 +142,20 @@ impl Words for Mapped {
 mod tests {
     use super::{Mapped, Words};
     use std::sync::atomic::Ordering::Relaxed;
+
+    #[test]
+    #[cfg(not(miri))]
+    fn a_mapping_has_its_space_and_shows_later_writes() {
+        use host::storage::Mapping;
+        use std::os::unix::fs::{FileExt, MetadataExt};
+        let file = tempfile::tempfile().unwrap();
+        file.set_len(1 << 20).unwrap();
+        let (mapped, mut read) = (Mapped::of_node(&file).unwrap(), [0; 8]);
+        assert!(file.metadata().unwrap().blocks() * 512 >= 1 << 20);
+        file.write_all_at(b"identity", 64).unwrap();
+        assert!(mapped.read(64, &mut read) && read == *b"identity");
+        assert!(!mapped.read(63, &mut read) && !mapped.read(1 << 20, &mut read) && !mapped.read(0, &mut read[..7]));
+    }
 
     /// Small enough for `make miri`, which knows no mappings of files.
     #[test]

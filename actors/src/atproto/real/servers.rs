@@ -180,7 +180,7 @@ async fn status(http: &Http, asked: &RequestMessage<Subscribe>) -> Option<Done> 
 struct Reader {
     mailbox: ProcessHandle,
     may_be_relay: bool,
-    /// An archive must learn that the relay is not the cluster's own, and of each new connection.
+    /// An archive must learn which other relay this is, and of each new connection.
     is_archive: bool,
     dialer: Dialer,
     dials: Arc<Semaphore>,
@@ -214,6 +214,9 @@ impl Reader {
                 continue;
             };
             if let Some(mut batch) = upstream.next(cursor(&asked)).await {
+                if self.is_archive {
+                    batch.messages.insert(0, parts::source(&asked.question.server));
+                }
                 if std::mem::take(&mut has_resumed) {
                     batch.messages.insert(0, parts::reconnected());
                 }

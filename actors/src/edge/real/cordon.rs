@@ -23,8 +23,8 @@ pub enum CordonError {
 }
 
 impl Client {
-    /// Makes the edge named `node` confirm only records that the primary has, for the time of its setting `cordon_for`.
-    /// Repeat the call until it returns [`Cordoned::Empty`]; then the edge's disk may go.
+    /// Makes the edge named `node` confirm only records that the primary has. Repeat the call until it returns
+    /// [`Cordoned::Empty`]. Then the edge's disk may go, and the cordon holds until it is lifted; before, for `cordon_for`.
     ///
     /// # Errors
     /// See [`CordonError`].
@@ -40,7 +40,8 @@ impl Client {
         self.ask_cordon(node, Cordon::PROVISIONAL).await
     }
 
-    /// Asks about the cordon of the edge named `node`, or ends it early. Returns how long it still lasts.
+    /// Asks about the cordon of the edge named `node`, or ends it early. Returns how long it still lasts, which is
+    /// [`Duration::MAX`] once it is promised.
     ///
     /// # Errors
     /// See [`CordonError`].

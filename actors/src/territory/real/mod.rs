@@ -91,7 +91,7 @@ pub struct Graph {
     managers: client::Client,
     /// A client for any of the proxies, if there are any.
     proxies: Option<client::Client>,
-    /// The versions of subgraphs that proxies have told.
+    /// The versions of subgraphs that hosts and proxies have told.
     seen: Arc<Mutex<BTreeMap<u32, u64>>>,
     service: routing::Client,
     /// The host of each subgraph, as last read from the routing service.
@@ -179,8 +179,7 @@ impl Graph {
     pub async fn hub(&self, vertex: u32) -> Result<Vec<Edge>, Error> {
         let subgraph = subgraph_of(vertex, self.subgraphs().await?);
         let Some(proxies) = &self.proxies else { return self.edges_from(vertex).await };
-        let seen = || self.seen.lock().unwrap_or_else(PoisonError::into_inner);
-        let known = seen().get(&subgraph).copied().unwrap_or(0);
+        let known = self.see(subgraph, 0);
         let retry = Retry { deadline: Some(NODE_TIMEOUT), ..AGAIN };
         let mut all = Vec::new();
         let mut question = Terminals { subgraph, hub: vertex, known, first: 0 };
@@ -192,14 +191,18 @@ impl Graph {
             }
             all.extend(edges);
             let Some((_, next)) = next else {
-                let mut seen = seen();
-                let known = seen.entry(subgraph).or_default();
-                *known = version.max(*known);
+                self.see(subgraph, version);
                 return Ok(all);
             };
             question.first = next;
         }
         self.edges_from(vertex).await
+    }
+
+    /// Notes that a subgraph has reached a version, and returns the latest one that is known.
+    fn see(&self, subgraph: u32, version: u64) -> u64 {
+        let mut seen = self.seen.lock().unwrap_or_else(PoisonError::into_inner);
+        *seen.entry(subgraph).and_modify(|known| *known = version.max(*known)).or_insert(version)
     }
 
     /// Lets an edge grow by a weight, if the policy allows it on both sides. Returns whether it has, or why not.
@@ -393,7 +396,10 @@ impl Graph {
                 continue;
             }
             edges.extend(more);
-            let Some(next) = next else { return Ok(edges) };
+            let Some(next) = next else {
+                self.see(subgraph, version);
+                return Ok(edges);
+            };
             read = Read { version: Some(version), first: next, ..read };
         }
     }

@@ -45,6 +45,7 @@ pub struct Sessions {
     spare: Mutex<Option<Machine>>,
     /// Whether the directories exist and are durable.
     is_prepared: AtomicBool,
+    is_swept: AtomicBool,
 }
 
 impl Sessions {
@@ -57,6 +58,7 @@ impl Sessions {
             idle: Mutex::default(),
             spare: Mutex::default(),
             is_prepared: AtomicBool::new(false),
+            is_swept: AtomicBool::new(false),
         }
     }
 
@@ -98,6 +100,10 @@ impl Sessions {
         let mut here = self.open()?;
         let locker = run(&mut here, |turn| lock::locker(turn, &self.paths, self.limits))?;
         let is_blank = run(&mut here, |turn| locker.is_blank(turn))?;
+        if !self.is_swept.swap(true, Ordering::Relaxed) {
+            // Killed programs leave drafts and tickets. The next program removes what this one cannot.
+            let _ = run(&mut here, |turn| lock::sweep::sweep(turn, &locker));
+        }
         Ok(Session { here, locker, is_blank })
     }
 

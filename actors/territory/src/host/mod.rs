@@ -67,6 +67,7 @@ component::config! {
         part_pieces: usize = count(16, 1..=64, "pages of a graph in a part of a snapshot"),
         page_edges: usize = count(2_000, 1..=20_000, "most edges in a reply to a reader"),
         published: bool = flag(false, "keeps log entries until an egress has published them"),
+        egresses: u32 = nodes_of("egress"),
         again_after: Duration =
             millis(200, 10..=60_000, "time until a failed upload or recovery is started over, on average"),
         planted: Planted = planted(),

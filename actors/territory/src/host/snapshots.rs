@@ -177,8 +177,9 @@ impl Seat {
         let own = self.snapshots.previous_lsn.min(fallback);
         let needed = if self.config.planted.has(Defect::FreesLogEarly) { own } else { own.min(others) };
         ctx.mark(mark!("territory.log_released", territory = name(self.duty.territory), lsn = needed));
-        // An egress releases the log itself, once it has published the entries.
-        let egress = if self.config.published { &[][..] } else { &[Holder::Egress] };
+        // An egress releases the log itself, once it has published the entries. Nobody would for a territory without one.
+        let has_egress = self.config.published && self.duty.territory < self.config.egresses;
+        let egress = if has_egress { &[][..] } else { &[Holder::Egress] };
         let holders = [&[Holder::Snapshot, Holder::Proxies], egress].concat();
         self.log.release(&holders, needed + 1, ctx);
     }

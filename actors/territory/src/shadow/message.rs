@@ -66,6 +66,8 @@ pub enum Flaw {
     Contended,
     /// Reading an entry back takes too long.
     SlowReads,
+    /// It has stopped taking writes.
+    Silent,
 }
 
 /// The word for a verdict.
@@ -76,5 +78,6 @@ pub fn word(verdict: Result<(), Flaw>) -> &'static str {
         Err(Flaw::Behind) => "behind",
         Err(Flaw::Contended) => "contended",
         Err(Flaw::SlowReads) => "slow_reads",
+        Err(Flaw::Silent) => "silent",
     }
 }

@@ -21,11 +21,11 @@ use crate::loading::Loaded;
 use crate::message::{FORMAT, Format};
 use crate::planted::{Defect, Planted};
 use crate::state::Subgraph;
-use component::{Ctx, Service, To, once};
+use component::{Call, Ctx, Service, To, once};
 use contract::calls::Retry;
 use contract::{Duration, Halt, Time, limit};
 use figures::{Figures, Limits};
-use message::{Appraisal, Appraise, Reflect, Reflected};
+use message::{Appraisal, Appraise, Flaw, Reflect, Reflected};
 use rls::client::{self, Client};
 use rls::message::{Action, Holder, Reply, Request};
 use std::collections::{BTreeMap, VecDeque};
@@ -35,6 +35,8 @@ use std::sync::Arc;
 const RELEASE_AFTER: u64 = 100;
 /// So many writes are tried alone or on all logs at once, before the next ones are tried as they come.
 const CROWDS: u64 = 60;
+/// How long the write may take that precedes an approval. Clients wait for a second.
+const PROBE_TIMEOUT: Duration = Duration::from_millis(700);
 
 component::config! {
     /// Configuration of a shadow.
@@ -89,6 +91,10 @@ pub struct Shadow {
     reads: BTreeMap<u64, TimedRead>,
     /// Which process has the territory's log.
     log: usize,
+    /// The latest write, with its subgraph.
+    last_write: Option<(u32, Change)>,
+    /// The requests for a verdict that wait for a write of kind [`Kind::Probe`].
+    waiting: Vec<Call<Appraise>>,
 }
 
 /// A log on the other side, which belongs to this shadow.
@@ -130,6 +136,8 @@ enum Kind {
     Alone,
     /// All logs get it at once.
     Crowd,
+    /// It shows that the log still works, which old durations do not.
+    Probe,
 }
 
 /// The shadow's timers.
@@ -139,6 +147,8 @@ pub enum Timer {
     Load,
     /// No host was found.
     Seek,
+    /// The other log has not taken the probe.
+    Probe,
 }
 
 impl Service for Shadow {
@@ -162,6 +172,8 @@ impl Service for Shadow {
             seen: 0,
             reads: BTreeMap::new(),
             log: 0,
+            last_write: None,
+            waiting: Vec::new(),
         };
         shadow.reflect(ctx);
         Ok(shadow)
@@ -181,7 +193,7 @@ impl Service for Shadow {
                     ctx.set_timer_about(Timer::Seek, self.config.again_after / 10);
                 }
             }
-            Heard::Appraise(component::Request { call, .. }) => call.reply(self.appraise(), ctx),
+            Heard::Appraise(component::Request { call, .. }) => self.on_appraise(call, ctx),
             Heard::Log(answer) => self.on_log(answer, ctx)?,
             Heard::Service(answer) => {
                 let loaded = self.follower.hear_service(answer, ctx)?;
@@ -199,6 +211,7 @@ impl Service for Shadow {
         match timer {
             Timer::Load => self.follower.start(ctx),
             Timer::Seek => self.reflect(ctx),
+            Timer::Probe => self.answer(Appraisal { verdict: Some(Err(Flaw::Silent)), ..self.appraise() }, ctx),
         }
         Ok(())
     }
@@ -250,6 +263,7 @@ impl Shadow {
                     return;
                 }
                 self.next(subgraph, &change, ctx);
+                self.last_write = Some((subgraph, change));
             }
         }
     }
@@ -345,7 +359,9 @@ impl Shadow {
     /// A write is durable: applies it to its fork, as a host would, and forgets that.
     fn end(&mut self, trial: Trial, ctx: &mut Ctx<'_, Self>) {
         let Trial { began, subgraph, mut fork, change, kind } = trial;
-        fork.change(&change, self.config.planted);
+        if kind != Kind::Probe {
+            fork.change(&change, self.config.planted);
+        }
         if self.config.planted.has(Defect::ShadowLeaksId) {
             planted::leak_id(&mut self.follower.state, subgraph, change.id);
         }
@@ -355,6 +371,7 @@ impl Shadow {
             Kind::Paced => self.figures.write.1.add(took, most),
             Kind::Alone => self.figures.crowd.0.add(took, most),
             Kind::Crowd => self.figures.crowd.1.add(took, most),
+            Kind::Probe => self.answer(self.appraise(), ctx),
         }
         self.emit_subgraph(subgraph, ctx);
     }
@@ -397,6 +414,30 @@ impl Shadow {
             // Another process has the log.
             _ if !is_other => self.log += 1,
             _ => {}
+        }
+    }
+
+    /// Only an approval waits for the probe.
+    fn on_appraise(&mut self, call: Call<Appraise>, ctx: &mut Ctx<'_, Self>) {
+        let appraisal = self.appraise();
+        let Some((subgraph, change)) = self.last_write.clone().filter(|_| appraisal.verdict == Some(Ok(()))) else {
+            return call.reply(appraisal, ctx);
+        };
+        if self.lanes[0].trials.iter().all(|trial| trial.kind != Kind::Probe) {
+            let fork = Subgraph::default();
+            let entry = Event::Changed(subgraph, change.clone()).encode();
+            self.lanes[0].append(Trial { began: ctx.now(), subgraph, fork, change, kind: Kind::Probe }, &entry, ctx);
+        }
+        self.waiting.push(call);
+        if !ctx.timer_is_set(Timer::Probe) {
+            ctx.set_timer(Timer::Probe, PROBE_TIMEOUT);
+        }
+    }
+
+    fn answer(&mut self, appraisal: Appraisal, ctx: &mut Ctx<'_, Self>) {
+        ctx.cancel_timer(Timer::Probe);
+        for call in std::mem::take(&mut self.waiting) {
+            call.reply(appraisal, ctx);
         }
     }
 

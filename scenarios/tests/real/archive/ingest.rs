@@ -37,6 +37,19 @@ fn a_forged_commit_is_refused_and_counted() {
 }
 
 #[test]
+fn a_commit_counts_with_the_key_of_its_time_if_the_audit_log_can_be_had() {
+    let (here, network) = (Running::prepare("ingest-rotated", &[], ""), Network::start(1));
+    network.send(|it| vec![it.commit(0, "a", Some("old key")), it.rotate(0), it.commit(0, "b", Some("new key"))]);
+    save(&here, "stream", &network.world().stream);
+    let (ingest, did) = (format!("archive ingest stream --directory {}", network.url), network.world().did(0));
+    network.world().failing = Some(format!("/{did}/log"));
+    here.expect(&format!("{ingest} --dir other"), 3, "1 events that may be genuine");
+    network.world().failing = None;
+    here.expect(&ingest, 0, "added 3 messages");
+    assert_eq!(get(&here, &network.world(), 0, "a")["record"], "old key");
+}
+
+#[test]
 fn nothing_is_stored_or_passed_over_while_the_directory_is_down() {
     let (here, network) = (Running::prepare("ingest-outage", &[], ""), Network::start(1));
     save(&here, "stream", &[network.world().commit(0, "a", Some("genuine"))]);
@@ -57,7 +70,7 @@ fn one_account_without_a_key_does_not_stop_the_others() {
     });
     save(&here, "stream", &network.world().stream);
     let ingest = format!("archive ingest stream --directory {}", network.url);
-    here.expect(&ingest, 0, "its key cannot be looked up");
+    here.expect(&ingest, 3, "1 events that may be genuine");
     assert_eq!(get(&here, &network.world(), 1, "a")["record"], "goes on");
     network.world().failing = None;
     here.expect(&ingest, 0, "added 1 messages");

@@ -1,7 +1,7 @@
 //! Accounts that sign commits, and one server on loopback that plays their directory, their PDS and somebody else's relay.
 
 use atproto::identity::syntax::Tid;
-use atproto::testing::server::account::Account;
+use atproto::testing::server::account::{Account, Change};
 use atproto::testing::server::repository::{Envelope, Writes};
 use atproto::wire::Frame;
 use atproto::wire::frame::{AccountEvent, IdentityEvent};
@@ -35,13 +35,28 @@ pub struct World {
     /// Requests whose path starts with this get the status 503.
     pub failing: Option<String>,
     pub fetched: BTreeSet<String>,
+    /// The audit log of each account.
+    logs: BTreeMap<String, Vec<Value>>,
 }
 
 impl World {
     /// The accounts 0 to `count - 1`.
     pub fn new(count: u8) -> World {
         let account = |nth| Account::new([[1 + nth; 32], [101 + nth; 32]], "a.test".to_owned(), 0, revision(0));
-        World { accounts: (0..count).map(account).collect(), ..World::default() }
+        let mut world = World { accounts: (0..count).map(account).collect(), ..World::default() };
+        (0..count.into()).for_each(|account| world.settle(account, "2020-01-01T00:00:00.000Z"));
+        world
+    }
+
+    /// The directory accepts the account's planned operation.
+    fn settle(&mut self, account: usize, time: &str) {
+        let account = &mut self.accounts[account];
+        let plan = account.plan.clone().unwrap();
+        let operation: Value = serde_json::from_slice(&plan.operation).unwrap();
+        let entry =
+            json!({ "did": account.did, "operation": operation, "cid": plan.cid.to_string(), "createdAt": time });
+        self.logs.entry(account.did.clone()).or_default().push(entry);
+        account.settle();
     }
 
     pub fn did(&self, account: usize) -> String {
@@ -88,10 +103,9 @@ impl World {
     /// Gives an account a new key, and returns the `#identity`.
     pub fn rotate(&mut self, account: usize) -> Vec<u8> {
         let (seq, _) = self.next();
-        let account = &mut self.accounts[account];
-        account.plan = Some(account.plan(atproto::testing::server::account::Change::Key([201; 32]), 0));
-        account.settle();
-        Frame::Identity(IdentityEvent { seq, did: &account.did, time: TIME, handle: None }).encode()
+        self.accounts[account].plan = Some(self.accounts[account].plan(Change::Key([201; 32]), 0));
+        self.settle(account, "2026-01-01T00:00:00.000Z");
+        Frame::Identity(IdentityEvent { seq, did: &self.did(account), time: TIME, handle: None }).encode()
     }
 
     /// The status and the body for a request.
@@ -100,6 +114,9 @@ impl World {
         let not_found = (404, br#"{"error":"RepoNotFound"}"#.to_vec());
         if self.failing.as_ref().is_some_and(|start| target.starts_with(start)) {
             return (503, Vec::new());
+        }
+        if let Some(log) = target.strip_suffix("/log/audit").and_then(|did| self.logs.get(&did[1..])) {
+            return json(json!(log));
         }
         let (path, query) = target.split_once('?').unwrap_or((target, ""));
         let value = |name: &str| query.split('&').find_map(|pair| pair.strip_prefix(name)?.strip_prefix('='));

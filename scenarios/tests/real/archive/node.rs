@@ -112,6 +112,24 @@ fn the_stream_waits_for_the_directory_but_not_for_one_account() {
 }
 
 #[test]
+fn the_cursor_of_one_relay_is_not_used_on_another() {
+    let setup = Setup::start("archive-switch", 2);
+    setup.network.send(|it| vec![it.commit(0, "a", Some("regretted")), it.commit(1, "a", Some("first"))]);
+    setup.await_stream();
+    setup.running.check(&["cluster", "down"], 0);
+    setup.network.send(|it| {
+        (it.seq, it.stream) = (0, Vec::new());
+        vec![it.commit(0, "a", None), it.commit(1, "b", Some("second")), it.commit(1, "c", Some("third"))]
+    });
+    let file = setup.running.folder.join("cluster.toml");
+    let text = std::fs::read_to_string(&file).unwrap();
+    std::fs::write(file, text.replace("relay = \"http://127.0.0.1", "relay = \"http://localhost")).unwrap();
+    setup.running.check(&["cluster", "up"], 0);
+    setup.await_record(1, "c", Some("third"));
+    setup.await_record(0, "a", None);
+}
+
+#[test]
 fn after_a_gap_the_archive_finds_out_what_has_changed() {
     let [deleter, deleted, taken_down, vanished, forgotten, idle, newcomer, old, writer] = std::array::from_fn(|it| it);
     let setup = Setup::start("archive-gap", 9);

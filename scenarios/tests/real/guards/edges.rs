@@ -28,6 +28,9 @@ fn a_full_edge_and_a_damaged_file_are_reported() {
         bytes[20] ^= 1;
         std::fs::write(path, bytes).unwrap();
     }
+    // The damage to a log's last record looks like a torn write, but no crash explains that.
+    setup.expect("cluster up edge-0", 1, "went up to 64 when the node stopped");
+    std::fs::remove_file(setup.folder.join("data/edge-0/inventory2.json")).unwrap();
     setup.check(&["cluster", "up", "edge-0"], 0);
     // A reply shows that recovery is complete.
     setup.check(&["edge", "put", "more", "--deadline", "60"], 0);

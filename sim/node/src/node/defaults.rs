@@ -39,7 +39,7 @@ pub(crate) fn real(role: &Role) -> Vec<Knob> {
     role.knobs.iter().map(real).collect()
 }
 
-/// Those of a scenario, and of a recording: nodes up to 0.1.2 ran with them.
+/// Those of a scenario, and of a recording, whose cluster file [spells out](spell_out) the others.
 pub(crate) fn declared(role: &Role) -> Vec<Knob> {
     role.knobs.to_vec()
 }

@@ -8,7 +8,7 @@
 //! | `disk/` | the data of the node's processes, and the [stamp](contract::admission) that identifies it |
 //! | `roster` | the stamps of the cluster's disks |
 //! | `status.json` | the state of the running node, written every second |
-//! | `damage1.json`, `inventory1.json` | known damage, and the log files at the last clean stop; see `damage` |
+//! | `damage1.json`, `inventory2.json` | known damage, and the log files and their ends at the last clean stop; see `damage` |
 //! | `recordings/` | see [`super::recordings`] |
 //! | `node.log` | what it wrote when `stormproof cluster` started it |
 //! | `staged/`, `undelivered/`, `restoring` | a restore that has not finished |

@@ -1,7 +1,7 @@
 //! The key cache: the archive's table of identities (`identities-N`), as actors use it.
 //!
-//! Programs map the file. Actors have only [`Disk`], so they reach the same pages with positioned reads and writes: the intake
-//! writes, and its workers read, without locks.
+//! Programs map the file. Actors have only [`Disk`], and a real node serves their reads from such a mapping: the intake
+//! writes, and its workers read, without locks or system calls.
 //!
 //! The file is never synced, so a slot may be torn or hold a key that was rotated long ago. Every read therefore names the
 //! fingerprint that the store trusts. Anything else, including a disk error, is a miss and costs a lookup in the directory.

@@ -12,6 +12,7 @@ mod records;
 mod repair;
 mod run;
 
+pub(super) use manifest::Manifest;
 pub(super) use records::{Row, files_beyond};
 pub(super) use repair::Repair;
 
@@ -23,7 +24,6 @@ use crate::storage::DIRECTORY;
 use component::Ctx;
 use contract::{Disk, DiskError, limit};
 use log::{Failure, Name, Names};
-use manifest::Manifest;
 use merge::Merge;
 use records::RecordFiles;
 use run::{BLOCK_ENTRIES, Entry, Reader, Run, Writer};

@@ -4,7 +4,7 @@ use super::lookups::Lookups;
 use super::{Common, Outcome, Progress, report, show};
 use crate::archive::real::folder::{Error, Folder};
 use crate::archive::real::ingest::{Counts, Ingest, Keys};
-use client::cli::{Failure, USAGE};
+use client::cli::{Failure, UNAVAILABLE, USAGE};
 use serde_json::json;
 use std::path::PathBuf;
 use std::process::ExitCode;
@@ -39,10 +39,16 @@ impl Args {
             }
         };
         let result = self.run(lookups.as_mut());
-        let superseded = result.as_ref().map_or(0, |(_, superseded)| *superseded);
+        let Counts { superseded, undecided, .. } = result.as_ref().map_or_default(|(_, counts)| counts.clone());
         let code = report(result.map(|(outcome, _)| outcome), &self.common);
-        if superseded == 0 {
+        if (superseded, undecided) == (0, 0) {
             return code;
+        } else if superseded == 0 {
+            let error =
+                format!("the archive lacks {undecided} events that may be genuine, because a lookup has failed");
+            let remedy = "All other events are stored. Keep the captures, and repeat the command when the directory \
+                          has these accounts and their audit logs. A did:web account has no such log.";
+            return Failure { code: UNAVAILABLE, error, remedy: remedy.to_owned() }.report(self.common.json);
         }
         let error = format!("the archive lacks {superseded} events that came after later ones of their accounts");
         self.fail(
@@ -55,8 +61,7 @@ impl Args {
         Failure { code: USAGE, error, remedy: remedy.to_owned() }.report(self.common.json)
     }
 
-    /// Also returns how many valid events could not be added.
-    fn run(&self, lookups: Option<&mut Lookups>) -> Result<(Outcome, u64), Error> {
+    fn run(&self, lookups: Option<&mut Lookups>) -> Result<(Outcome, Counts), Error> {
         let mut folder = Folder::create(&self.common.dir)?;
         let mut ingest = Ingest::new(&mut folder, lookups.map(|lookups| lookups as &mut dyn Keys))?;
         if self.anew {
@@ -74,7 +79,7 @@ impl Args {
         if self.seal {
             folder.seal()?;
         }
-        Ok((outcome(&counts, &folder), counts.superseded))
+        Ok((outcome(&counts, &folder), counts))
     }
 }
 

@@ -5,6 +5,7 @@ use crate::archive::real::ingest::Keys;
 use crate::atproto::real::dial::Reach;
 use crate::atproto::real::directory::Directory;
 use crate::atproto::real::service::Service;
+use archive::former_keys::FormerKeys;
 use archive::verifier::{LONE_FAILURES, PROBE, Resolution, is_in_directory};
 use contract::Wall;
 use futures_util::{StreamExt, TryStreamExt, stream};
@@ -61,11 +62,26 @@ impl Lookups {
             tokio::time::sleep(PAUSE).await;
         }
     }
+
+    /// Only the directory keeps the history of an account.
+    async fn former_keys(&self, did: &str) -> Option<FormerKeys> {
+        for _ in (0..LONE_FAILURES).filter(|_| is_in_directory(did)) {
+            match self.directory.at(&format!("/{did}/log/audit")).await {
+                Ok(log) => return FormerKeys::read(did, &log?).ok(),
+                Err(_) => tokio::time::sleep(PAUSE).await,
+            }
+        }
+        None
+    }
 }
 
 impl Keys for Lookups {
     fn look_up(&mut self, dids: &[String]) -> Result<Vec<Resolution>, Error> {
         self.runtime.block_on(stream::iter(dids).map(|did| self.resolve(did)).buffered(AT_ONCE).try_collect())
+    }
+
+    fn look_up_former(&mut self, dids: &[String]) -> Vec<Option<FormerKeys>> {
+        self.runtime.block_on(stream::iter(dids).map(|did| self.former_keys(did)).buffered(AT_ONCE).collect())
     }
 }
 

@@ -6,7 +6,8 @@ use client::cli::{Common, Failure, UNAVAILABLE, UNKNOWN, bytes};
 use client::{AskError, Client};
 use contract::Duration;
 use contract::calls::Retry;
-use edge::cursor::{Cursor, Follow, Followed};
+use edge::cursor::{Cursor, Follow, Followed, Measure, Numbers};
+use edge::ledger::REUSED_FROM;
 use edge::message::{Record, Rows, Scan};
 use edge::trim::{Trim, Trimmed};
 use serde_json::json;
@@ -20,9 +21,15 @@ pub(super) async fn print(args: &LedgerArgs) -> Result<ExitCode, Failure> {
     let common = &args.common;
     let primary = connect(common)?;
     let mut left = args.limit.unwrap_or(u64::MAX);
-    let mut page = scan(&primary, args.from.unwrap_or(1), left, common).await?;
-    let mut cursor = Cursor::START;
-    let mut expected = args.from;
+    let (mut cursor, mut page) = match (args.after, args.from.unwrap_or(1)) {
+        (Some(after), _) => follow(&primary, after, left, common).await?,
+        (None, from) => {
+            check_number(&primary, from, "go on with `--after LSN:ID` of the last record that you have read", common)
+                .await?;
+            (Cursor::START, scan(&primary, from, left, common).await?)
+        }
+    };
+    let mut expected = args.from.or(args.after.map(|after| after.lsn + 1));
     loop {
         for (lsn, record) in &page.rows {
             if let Some(first) = expected.replace(lsn + 1).filter(|first| first < lsn && !common.is_json()) {
@@ -34,23 +41,52 @@ pub(super) async fn print(args: &LedgerArgs) -> Result<ExitCode, Failure> {
                 return Ok(ExitCode::SUCCESS);
             }
         }
-        let Some(next) = page.next else { return Ok(ExitCode::SUCCESS) };
-        (cursor, page) = match primary.ask(Follow::new(cursor, left), retry(common)).await {
-            Ok(Followed::Rows { cursor, page, .. }) => (cursor, page),
-            Ok(_) => return Err(refused(REPLACED, "read it again from its start")),
-            Err(error) => return Err(unreadable(next, &error)),
-        };
+        if page.next.is_none() {
+            return Ok(ExitCode::SUCCESS);
+        }
+        (cursor, page) = follow(&primary, cursor, left, common).await?;
+    }
+}
+
+async fn follow(primary: &Client, cursor: Cursor, limit: u64, common: &Common) -> Result<(Cursor, Rows), Failure> {
+    match primary.ask(Follow::new(cursor, limit), retry(common)).await {
+        Ok(Followed::Rows { cursor, page, .. }) => Ok((cursor, page)),
+        Ok(_) => Err(refused(REPLACED, "read it again from its start")),
+        Err(error) => Err(unreadable(cursor.lsn.saturating_add(1), &error)),
+    }
+}
+
+/// Refuses a bare number that may be from before the ledger went back.
+async fn check_number(primary: &Client, lsn: u64, remedy: &str, common: &Common) -> Result<(), Failure> {
+    if lsn <= 1 {
+        return Ok(());
+    }
+    match primary.ask(Measure, retry(common)).await.map_err(|error| unreadable(lsn, &error))? {
+        Numbers { reused_from: Some(first), .. } if lsn > first => Err(refused(
+            &format!("the ledger has lost records, so the numbers from {first} on may stand for others than before"),
+            &format!(
+                "{remedy}. Once no reader has an old number, remove the files {REUSED_FROM}* of the primary's disk"
+            ),
+        )),
+        Numbers { next, .. } if lsn > next => Err(refused(
+            &format!("the ledger ends before LSN {next}"),
+            &format!("if it went further before, it was replaced or restored: {remedy}"),
+        )),
+        _ => Ok(()),
     }
 }
 
 pub(super) async fn trim(args: &TrimArgs) -> Result<ExitCode, Failure> {
-    let TrimArgs { before, force, common } = args;
+    let TrimArgs { before: (before, id), force, common } = args;
     let primary = connect(common)?;
     let Some((lsn, record)) = scan(&primary, *before, 1, common).await?.rows.pop() else {
         let remedy = "name the first record to keep, as `stormproof edge ledger` numbers it";
         return Err(refused(&format!("the ledger ends before LSN {before}"), remedy));
     };
-    let mut trim = Trim::new(Cursor::new(lsn, record.id, None));
+    if id.is_none() {
+        check_number(&primary, *before, "name the first record to keep as `--before LSN:ID`", common).await?;
+    }
+    let mut trim = Trim::new(id.map_or(Cursor::new(lsn, record.id, None), |id| Cursor::new(*before, id, None)));
     trim.is_forced = *force;
     let mut progress = None;
     let outcome = loop {

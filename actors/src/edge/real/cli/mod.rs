@@ -6,6 +6,7 @@ mod show;
 
 use clap::{Args, Subcommand};
 use client::cli::{Common, Failure, parse};
+use edge::cursor::Cursor;
 use std::ffi::OsString;
 use std::process::ExitCode;
 
@@ -39,6 +40,7 @@ If all nodes reply and a confirmed record is not found, a disk has lost it:
     #[command(after_help = "Examples:
   stormproof edge ledger
   stormproof edge ledger --from 5000 --limit 100 --json
+  stormproof edge ledger --after 5099:9f3c5a01d2e4b677
 Control characters and binary data are escaped. Use --json for the exact bytes.")]
     Ledger(LedgerArgs),
     /// Deletes the oldest records of the ledger. Their duplicates are still dropped.
@@ -53,6 +55,9 @@ struct LedgerArgs {
     /// The first record to print; by default the oldest one.
     #[arg(long, value_name = "LSN", value_parser = clap::value_parser!(u64).range(1..))]
     from: Option<u64>,
+    /// Goes on behind this record, and fails unless the ledger still has it under that number.
+    #[arg(long, value_name = "LSN:ID", value_parser = position, conflicts_with = "from")]
+    after: Option<Cursor>,
     /// Prints at most this many records.
     #[arg(long, value_name = "N", value_parser = clap::value_parser!(u64).range(1..))]
     limit: Option<u64>,
@@ -62,9 +67,9 @@ struct LedgerArgs {
 
 #[derive(Args)]
 struct TrimArgs {
-    /// The first record to keep.
-    #[arg(long, value_name = "LSN")]
-    before: u64,
+    /// The first record to keep. With its id, the trim fails unless the ledger still has it under that number.
+    #[arg(long, value_name = "LSN[:ID]", value_parser = number_and_id)]
+    before: (u64, Option<u64>),
     /// Also deletes records that the intake has not read, and the evidence of an outbound gateway.
     #[arg(long)]
     force: bool,
@@ -94,6 +99,18 @@ struct StatusArgs {
 
 fn id(text: &str) -> Result<u64, &'static str> {
     u64::from_str_radix(text, 16).map_err(|_| "an id has up to 16 digits of 0-9 and a-f")
+}
+
+fn number_and_id(text: &str) -> Result<(u64, Option<u64>), &'static str> {
+    let (lsn, record) = text.split_once(':').map_or((text, None), |(lsn, record)| (lsn, Some(record)));
+    Ok((lsn.parse().map_err(|_| "an LSN is a number, as `edge ledger` prints it")?, record.map(id).transpose()?))
+}
+
+fn position(text: &str) -> Result<Cursor, &'static str> {
+    match number_and_id(text)? {
+        (lsn @ 1.., Some(record)) => Ok(Cursor::new(lsn, record, None)),
+        _ => Err("write the LSN and the id of a record, as in 12:9f3c5a01d2e4b677"),
+    }
 }
 
 /// Runs `stormproof edge ...`; `args` begins with the program's name and `edge`.

@@ -164,6 +164,7 @@ pub(super) fn describe(appraisal: &Appraisal) -> String {
         Some(Err(Flaw::Behind)) => "may not move: the other log cannot keep up".to_owned(),
         Some(Err(Flaw::Contended)) => "may not move: writes wait for each other there".to_owned(),
         Some(Err(Flaw::SlowReads)) => "may not move: reading back takes too long there".to_owned(),
+        Some(Err(Flaw::Silent)) => "may not move: the other log does not take a write now".to_owned(),
     };
     let millis = |micros: u64| if micros == 0 { "-".to_owned() } else { format!("{:.1} ms", micros as f64 / 1_000.0) };
     let row = |what: &str, (now, there): (u64, u64)| format!("  {what:<22}{:>10}{:>10}\n", millis(now), millis(there));

@@ -4,7 +4,7 @@ use super::show::{describe, territories};
 use super::{PlanArgs, connect};
 use crate::territory::real::plan::plan;
 use crate::territory::real::{Graph, Overview};
-use client::cli::{Common, Failure, redraw};
+use client::cli::{Common, Failure, UNAVAILABLE, redraw};
 use serde_json::json;
 use std::collections::BTreeMap;
 use std::fmt::Write as _;
@@ -12,19 +12,32 @@ use std::process::ExitCode;
 
 pub(super) async fn survey(common: &Common) -> Result<ExitCode, Failure> {
     let overview = connect(common)?.overview().await?;
+    let is_known = doubt(&overview).is_none();
     let json = json!({
-        "components": overview.count, "sizes": overview.components, "least": overview.least,
+        "components": is_known.then_some(overview.count), "sizes": is_known.then_some(&overview.components), "least": overview.least,
         "crossing": overview.crossing(|it| overview.subgraphs.get(&it).map(|it| it.0)),
         "weight": overview.weights.iter().map(|(.., weight)| weight).sum::<u64>(), "age_ms": overview.age_ms,
     });
     let _ = common.print(describe_whole(&overview).as_bytes(), &json);
-    Ok(ExitCode::SUCCESS)
+    Ok(ExitCode::from(if is_known { 0 } else { UNAVAILABLE }))
+}
+
+/// Why the observer's parts need not be those of the graph.
+fn doubt(overview: &Overview) -> Option<&'static str> {
+    if overview.age_ms == u64::MAX {
+        return Some("cannot tell yet which vertices are connected");
+    }
+    // A sample hides small parts, and cuts a sparse graph into pieces.
+    (overview.least > 1).then_some(
+        "cannot tell which vertices are connected, because large subgraphs are only sampled: `territory query` reads all edges",
+    )
 }
 
 fn describe_whole(overview: &Overview) -> String {
     let sizes: Vec<String> = overview.components.iter().map(u64::to_string).collect();
     let more = if overview.count as usize > sizes.len() { ", ..." } else { "" };
     let parts = match overview.count {
+        _ if let Some(doubt) = doubt(overview) => doubt.to_owned(),
         0 => "no edges".to_owned(),
         1 => format!("all {} vertices are connected", sizes[0]),
         count => format!("{count} parts that are not connected, with {}{more} vertices", sizes.join(", ")),

@@ -38,7 +38,9 @@ impl Service for Appraiser {
     }
 
     fn hear(&mut self, Reply { answer, .. }: Reply<Appraise>, ctx: &mut Ctx<'_, Self>) -> Result<(), Halt> {
-        if let Some((territory, verdict)) = answer.and_then(|it| Some((it.territory, it.verdict?))) {
+        // A fault may silence any log for a while, so that verdict is asked for again.
+        let verdict = answer.and_then(|it| Some((it.territory, it.verdict.filter(|it| *it != Err(Flaw::Silent))?)));
+        if let Some((territory, verdict)) = verdict {
             let right = match (self.config.is_slow, self.config.is_contended) {
                 (true, _) => Err(Flaw::Slow),
                 (_, true) => Err(Flaw::Contended),

@@ -4,9 +4,9 @@
 //! attempt reads it too.
 
 use super::files::{self, At};
-use crate::node::damage::DryDisk;
+use crate::node::damage::{self, Damage, DryDisk};
 use crate::node::folder::RESTORING;
-use crate::node::store::Carry;
+use crate::node::store::{Carry, OPEN_FILES_MAX, Store};
 use anyhow::Result;
 use contract::Disk;
 use host::storage::DirStorage;
@@ -14,20 +14,24 @@ use std::path::{Path, PathBuf};
 
 /// Marks a folder `replaced-N` until the restore that made it is complete.
 const SOURCE: &str = "carry-source";
-/// A log keeps each of its files open.
-const OPEN_FILES_MAX: usize = 1 << 16;
 
 /// What a restore did with the data that a node got after the backup.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) enum Carried {
-    /// The restored disk got this many items.
-    Kept(u64),
+    /// The restored disk got this many items. The text says what it could not get.
+    Kept(u64, Option<String>),
     /// The node has no present data from this cluster.
     Lost,
 }
 
 /// Adds the present data of the node in `folder` to the backup in `staged`.
-pub(super) fn carry(carry: Carry, folder: &Path, staged: &Path, is_foreign: bool) -> Result<Carried> {
+pub(super) fn carry(
+    store: Store,
+    (items, carry): (&str, Carry),
+    folder: &Path,
+    staged: &Path,
+    is_foreign: bool,
+) -> Result<Carried> {
     release(folder)?;
     let mut sources = marked(folder)?;
     // An interrupted attempt has shown that the data is ours, and may have moved the proof aside.
@@ -35,16 +39,29 @@ pub(super) fn carry(carry: Carry, folder: &Path, staged: &Path, is_foreign: bool
         sources.push(folder.to_owned());
     }
     let target = staged.join("disk");
-    let mut carried = None;
-    for disk in sources.iter().map(|source| source.join("disk")) {
-        if crate::node::identity::stored::holds_data(&disk) {
-            let mut restored = DirStorage::open_dir(&target, OPEN_FILES_MAX).at(&target)?;
-            let random = host::random_id().at(&target)?;
-            let added = carry(&mut Disk::new(&mut DryDisk::new(&disk)), &mut Disk::new(&mut restored), random)?;
-            *carried.get_or_insert(0) += added;
-        }
+    sources.retain(|source| crate::node::identity::stored::holds_data(&source.join("disk")));
+    if sources.is_empty() {
+        return store.roll_back(&target).map(|()| Carried::Lost);
     }
-    Ok(carried.map_or(Carried::Lost, Carried::Kept))
+    let (mut kept, mut loss) = (0, None);
+    for source in &sources {
+        let mut restored = DirStorage::open_dir(&target, OPEN_FILES_MAX).at(&target)?;
+        let (random, mut present) = (host::random_id().at(&target)?, DryDisk::new(&source.join("disk")));
+        let (added, lost) =
+            carry(&mut Disk::new(&mut present), &mut Disk::new(&mut restored), random, &damage::ends(source))?;
+        kept += added;
+        loss = loss.or_else(|| match lost {
+            Some(lost) => {
+                (lost > 0).then(|| format!("the restore could not keep {lost} {items}, which are unreadable"))
+            }
+            None => {
+                let why = damage::verify_stopped(&store, source).err()?;
+                Some(format!("the restore may have lost {items}, because {why:#}"))
+            }
+        });
+    }
+    loss.clone().map_or(Ok(()), |what| Damage::of(staged, store).note_loss(what))?;
+    Ok(Carried::Kept(kept, loss))
 }
 
 /// Call this before data that was carried moves to the folder `kept`.

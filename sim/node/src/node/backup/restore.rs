@@ -9,7 +9,7 @@ use super::files::{self, At, Listing};
 use super::undelivered::{self, Undelivered};
 use super::{CHECKSUMS, CLUSTER_FILE, HEADER, HEADER_1, check_apart, check_others, lock_stopped, parts, placeholders};
 use crate::node::cluster::{Cluster, Node};
-use crate::node::damage::{self, FINDINGS, INVENTORY};
+use crate::node::damage::{self, FINDINGS, INVENTORIES};
 use crate::node::edges::is_edge;
 use crate::node::folder::{self, BACKUP, RESTORING};
 use crate::node::identity::last_run;
@@ -173,10 +173,11 @@ impl Restore<'_> {
     fn carry_stores(&self, nodes: &[&Node]) -> Result<Vec<(String, Carried)>> {
         let mut all = Vec::new();
         for node @ Node { name, .. } in nodes {
-            let Some((items, carry)) = self.cluster.store_of(name).carry else { continue };
+            let store = self.cluster.store_of(name);
+            let Some(carry @ (items, _)) = store.carry else { continue };
             let folder = self.cluster.folder(node);
             let is_foreign = parts::is_foreign_disk(self.cluster, name, self.source);
-            let carried = carried::carry(carry, &folder, &folder.join(STAGED), is_foreign).map_err(|why| {
+            let carried = carried::carry(store, carry, &folder, &folder.join(STAGED), is_foreign).map_err(|why| {
                 let remedy = format!("make room for them, or move {}/disk away to give them up", folder.display());
                 anyhow!("{name} cannot keep the {items}: {why:#}: {remedy}")
             })?;
@@ -215,9 +216,11 @@ impl Restore<'_> {
     fn stage(&self, node: &Node, roster: &Roster) -> Result<()> {
         let present = self.cluster.folder(node);
         let staged = self.copy_verified(node)?;
-        // Earlier releases and plain copies saved damaged data without noticing.
+        // Earlier releases and plain copies saved damaged data without noticing. The latter know where their logs ended.
+        let store = self.cluster.store_of(&node.name);
+        let copy = if self.checksums.is_some() { staged.clone() } else { self.source.join(&node.name) };
         if !self.force
-            && let Err(why) = damage::verify(&self.cluster.store_of(&node.name), &staged.join("disk"))
+            && let Err(why) = damage::verify_stopped(&store, &copy)
         {
             let remedy = "use another backup, or add --force to restore it with that damage";
             bail!("{} has damaged data of {}: {why:#}: {remedy}", self.source.display(), node.name);
@@ -288,8 +291,8 @@ fn switch(folders: &[PathBuf], sources: &[PathBuf]) -> Result<Option<String>> {
 
 fn move_data(from: &Path, to: &Path) -> Result<()> {
     // Recordings describe the history that the restore discards.
-    let names = ["disk", "node.toml", ROSTER, BACKUP, "recordings", FINDINGS, INVENTORY];
-    for name in names.into_iter().filter(|name| from.join(name).exists()) {
+    let names = ["disk", "node.toml", ROSTER, BACKUP, "recordings", FINDINGS];
+    for name in names.into_iter().chain(INVENTORIES).filter(|name| from.join(name).exists()) {
         files::make_folder(to)?;
         super::volume::move_entry(name, from, to)?;
         files::sync(to)?;

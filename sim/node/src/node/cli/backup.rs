@@ -106,8 +106,14 @@ pub(super) fn restore(cluster: &Cluster, nodes: &[&Node], args: &RestoreArgs) ->
 fn report_carried(cluster: &Cluster, node: &str, carried: Carried) {
     let Some((items, _)) = cluster.store_of(node).carry else { return };
     match carried {
-        Carried::Kept(0) => {}
-        Carried::Kept(count) => output::say(format_args!("{node} keeps the {items}: {count}")),
+        Carried::Kept(count, loss) => {
+            if count > 0 {
+                output::say(format_args!("{node} keeps the {items}: {count}"));
+            }
+            if let Some(loss) = loss {
+                eprintln!("warning: {node}: {loss}. `cluster status` fails until you accept that");
+            }
+        }
         Carried::Lost => eprintln!("warning: {node} had no data of this cluster, so it cannot keep any {items}"),
     }
 }

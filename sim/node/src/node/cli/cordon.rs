@@ -27,7 +27,8 @@ pub enum Lift {
     Any,
 }
 
-/// Asks the node with this index to end its cordon. Returns for how long it stays cordoned.
+/// Asks the node with this index to end its cordon. Returns for how long it stays cordoned, which is
+/// [`Duration::MAX`] for a cordon that was promised.
 pub type Uncordon = fn(&Cluster, usize, Lift) -> Outcome;
 
 type Outcome = Result<Option<Duration>, Box<dyn std::error::Error>>;
@@ -37,6 +38,7 @@ pub(super) fn withdraw(cluster: &Cluster, node: &Node, uncordon: Uncordon) {
     let name = &node.name;
     match request(cluster, node, uncordon, Lift::Unpromised) {
         Ok(None) => {}
+        Ok(Some(Duration::MAX)) => eprintln!("warning: {name} stays cordoned until `cluster up {name}`"),
         Ok(Some(left)) => {
             eprintln!("warning: {name} stays cordoned for {} s, or until `cluster up {name}`", left.as_secs());
         }
@@ -52,7 +54,6 @@ pub(super) fn lift(cluster: &Cluster, node: &Node, is_named: bool, uncordon: Opt
     let name = &node.name;
     let path = cluster.folder(node);
     let marker = path.join("disk").join(MARKER);
-    // If the file cannot be removed, its cordon expires.
     let mut is_lifted = std::fs::remove_file(path.join("disk").join(PROVISIONAL_MARKER)).is_ok();
     let is_running = folder::holder(&path).is_some();
     let is_cordoned = marker.exists() || Obstacles::read(&path).is_cordoned;

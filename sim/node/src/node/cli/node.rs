@@ -3,7 +3,7 @@
 use super::{USAGE, failed, parse};
 use crate::node::embedded::run_together;
 use crate::node::log::{self, LogFormat};
-use crate::node::{Catalog, Cluster, ExitStatus, Monitor};
+use crate::node::{Catalog, Cluster, ExitStatus, Monitor, identity};
 use clap::Parser;
 use std::ffi::OsString;
 use std::io::Write;
@@ -15,6 +15,8 @@ use tokio::sync::watch;
 
 /// The command's description in the help.
 pub const ABOUT: &str = "Runs one node of a cluster on this machine until SIGTERM or Ctrl-C.";
+
+const CANNOT_START: u8 = 22;
 
 const AFTER: &str = "Examples:
   stormproof node --config cluster.toml --node rcs-0
@@ -38,6 +40,9 @@ struct Arguments {
     /// Runs all nodes of the file in this process, for small installations and tests.
     #[arg(long, conflicts_with = "node")]
     all: bool,
+    /// Only creates the folder of a new node. Its first start needs that if the cluster file's folder is read-only.
+    #[arg(long)]
+    init: bool,
     /// The form of the log lines on standard error.
     #[arg(long, value_enum, default_value = "text", env = "STORMPROOF_LOG_FORMAT")]
     log_format: LogFormat,
@@ -75,6 +80,10 @@ pub fn main(catalog: &Catalog, args: &[OsString]) -> ExitCode {
             Err(why) => return failed(USAGE, why),
         },
     };
+    if arguments.init {
+        let made = nodes.iter().try_for_each(|node| identity::init(&cluster, *node));
+        return made.map_or_else(|why| failed(CANNOT_START, why), |()| ExitCode::SUCCESS);
+    }
     let nodes = nodes.into_iter().map(|node| (node, Monitor::for_node(&cluster, node, catalog))).collect();
     let status = actix::System::new().block_on(async {
         let stop = watch::Sender::new(false);

@@ -80,6 +80,15 @@ fn verify_log(log: &'static str, disk: &mut Disk<'_>) -> Result<Vec<String>, Fai
     Ok(torn)
 }
 
+/// The number after the last readable entry of a log's file. `None` if the log itself would call its end damaged.
+pub(super) fn next_entry(disk: &Path, log: &str, number: u64) -> Option<u64> {
+    let mut storage = DryDisk::new(disk);
+    let disk = &mut Disk::new(&mut storage);
+    let name = Names::new(0).find(intern(log), disk).ok()?.into_iter().find(|name| name.number == number)?;
+    let (file, contents) = Segment::open::<Opaque>(name, disk).ok()?;
+    (!contents.end_is_lost).then(|| file.next())
+}
+
 /// The log wants static names. Each one is leaked only once.
 fn intern(log: &str) -> &'static str {
     static NAMES: Mutex<BTreeSet<&'static str>> = Mutex::new(BTreeSet::new());

@@ -3,9 +3,9 @@
 //! | a finding comes from | it counts until |
 //! |---|---|
 //! | [`verify`], or a fact that the role's [check](Store::check) confirms | that passes again |
-//! | any other fact that declares damage, or a log file that has vanished | an operator removes the file of findings |
+//! | any other fact that declares damage, a log file that has vanished, or a restore that could not keep all data | an operator removes the file of findings |
 //!
-//! A restore or a replacement of the disk ends both kinds. A fact with `settled = true` is no finding.
+//! A later restore or a replacement of the disk ends both kinds. A fact with `settled = true` is no finding.
 
 mod dry;
 mod inventory;
@@ -14,7 +14,7 @@ mod logs;
 mod tests;
 
 pub(crate) use dry::DryDisk;
-pub(crate) use inventory::INVENTORY;
+pub(crate) use inventory::{INVENTORIES, discard as discard_inventory, ends};
 
 use super::backup::files::{self, At};
 use super::{Store, folder};
@@ -22,6 +22,7 @@ use anyhow::{Result, anyhow, bail};
 use component::operator::{RESTORED, restored_at};
 use contract::fact::Meaning;
 use contract::{Disk, Fact};
+use inventory::Loss;
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
@@ -38,6 +39,10 @@ pub(crate) const FINDINGS: &str = "damage1.json";
 const FAILURES_MAX: usize = 32;
 /// The key of what [`verify`] has found.
 const VERIFIED: &str = "verify";
+/// The key of what a restore could not keep.
+const RESTORE: &str = "restore";
+/// The key of a loss that has kept the node from starting.
+const REFUSED: &str = "refused";
 /// A start or a restart waits no longer for a check.
 const CHECK_PATIENCE: Duration = Duration::from_secs(5);
 /// The shortest pause between two checks of a running node.
@@ -64,6 +69,15 @@ pub(crate) fn verify(store: &Store, disk: &Path) -> Result<Vec<String>> {
     Ok(torn)
 }
 
+/// The same for the folder of a stopped node, whose logs must also end where they did at its last clean stop.
+pub(crate) fn verify_stopped(store: &Store, folder: &Path) -> Result<Vec<String>> {
+    let losses = inventory::losses(folder)?;
+    match losses.into_iter().find(|loss| !store.checked_logs.contains(&&*loss.log)) {
+        Some(loss) => bail!(loss.what),
+        None => verify(store, &folder.join("disk")),
+    }
+}
+
 /// The known damage of one node.
 #[derive(Debug)]
 pub(crate) struct Damage {
@@ -87,7 +101,7 @@ impl Damage {
         let mut all = self.saved();
         all.extend(unsaved.clone());
         let mut lines = Vec::from_iter(all.values().map(|it| format!("its data is damaged: {}", it.what)));
-        if !all.is_empty() {
+        if all.keys().any(|kind| kind != RESTORE) {
             lines.push(format!("to repair it, {}", self.store.remedy));
         }
         if all.values().any(|finding| !finding.is_verifiable) {
@@ -111,35 +125,47 @@ impl Damage {
 
     /// Verifies a stopped node, and updates the findings. Returns the log files that end with a torn write.
     pub(crate) fn examine(&self) -> Vec<String> {
-        let missing = inventory::missing(&self.folder);
-        let verified = missing.and_then(|missing| {
-            let mut unchecked = missing.iter().filter(|(log, _)| !self.is_checked(log));
-            unchecked.try_for_each(|(_, file)| Err(anyhow!("{file} is missing")))?;
-            verify(&self.store, &self.folder.join("disk"))
-        });
+        let verified = verify_stopped(&self.store, &self.folder);
         self.drop_verifiable();
         verified.inspect_err(|why| self.add(VERIFIED, format!("{why:#}"), true)).unwrap_or_default()
     }
 
-    /// Notes the files that have vanished since the last stop, and refuses to start without one that the role needs.
+    /// Notes what the logs have lost since the last stop, and refuses to start without anything that the role needs.
     pub(crate) fn before_start(&self) -> Result<()> {
-        for (log, file) in inventory::missing(&self.folder)? {
-            if !self.store.starts_without_files && !self.is_checked(&log) {
-                self.add(VERIFIED, format!("{file} is missing"), true);
-                let [file, list] = [self.folder.join("disk").join(file), self.folder.join(INVENTORY)];
-                let (file, list, remedy) = (file.display(), list.display(), self.store.remedy);
-                bail!("{file} is missing: put it back, or {remedy}; to start without its data, remove {list}");
+        let Some(list) = inventory::path(&self.folder) else {
+            // The operator has removed it, to go on without that data.
+            return if self.saved().contains_key(REFUSED) {
+                self.store.roll_back(&self.folder.join("disk"))
+            } else {
+                Ok(())
+            };
+        };
+        for Loss { log, what, is_file_missing } in inventory::losses(&self.folder)? {
+            if !is_file_missing || (!self.store.starts_without_files && !self.is_checked(&log)) {
+                self.add(REFUSED, what.clone(), true);
+                let (disk, list, remedy) = (self.folder.join("disk"), list.display(), self.store.remedy);
+                bail!("{}/{what}: put it back, or {remedy}; to start without that data, remove {list}", disk.display());
             }
-            tracing::error!(file, "stored data is damaged: a file has vanished since the node stopped");
-            self.add(&log, format!("{file} is missing"), self.is_checked(&log));
+            tracing::error!(what, "stored data is damaged: a file has vanished since the node stopped");
+            self.add(&log, what, self.is_checked(&log));
+        }
+        // The file is back, so a crash before the next check must not pass for that decision.
+        let mut saved = self.saved();
+        if saved.remove(REFUSED).is_some() {
+            self.write(&saved)?;
         }
         inventory::discard(&self.folder)
     }
 
+    /// Keeps the news of a loss until an operator has seen it.
+    pub(crate) fn note_loss(&self, what: String) -> Result<()> {
+        self.write(&Findings::from([(RESTORE.to_owned(), Finding { what, is_verifiable: false })]))
+    }
+
     /// Call this once the processes have ended as they were asked to.
     pub(crate) fn after_stop(&self) {
-        if let Err(error) = inventory::take(&self.folder) {
-            tracing::warn!("the next start cannot notice a missing file: {error:#}");
+        if let Err(error) = inventory::take(&self.folder, &self.store) {
+            tracing::warn!("the next start cannot notice a missing or short file: {error:#}");
         }
     }
 

@@ -67,13 +67,46 @@ fn each_flipped_byte_before_the_last_seal_is_found_until_it_is_repaired() {
 }
 
 #[test]
-fn a_torn_tail_is_damage_only_in_an_older_file() {
+fn after_a_crash_a_torn_tail_is_damage_only_in_an_older_file() {
     let fixture = Fixture::new();
+    fixture.damage().before_start().unwrap();
     let cut = |file: &Path| fs::write(file, fs::read(file).unwrap().split_last().unwrap().1).unwrap();
     cut(fixture.files.last().unwrap());
     assert_eq!((fixture.damage().examine().len(), fixture.status()), (1, String::new()));
     cut(&fixture.files[0]);
     assert!(fixture.examined().contains("is damaged at entry"));
+}
+
+#[test]
+fn after_a_clean_stop_a_log_that_has_lost_an_entry_is_damaged() {
+    let fixture = Fixture::new();
+    let seal = contract::codec::RECORD_HEADER + 2;
+    for file in &fixture.files {
+        let intact = fs::read(file).unwrap();
+        for kept in (0..intact.len() - seal).step_by(7) {
+            let zeroed = [&intact[..kept], &vec![0; intact.len() - kept]].concat();
+            for short in [&intact[..kept], &zeroed] {
+                fs::write(file, short).unwrap();
+                assert_ne!(fixture.examined(), "", "{file:?}, byte {kept}");
+            }
+            fs::write(file, &intact[..kept]).unwrap();
+            assert!(fixture.damage().before_start().unwrap_err().to_string().contains("when the node stopped"));
+        }
+        fs::write(file, intact).unwrap();
+        assert_eq!(fixture.examined(), "");
+    }
+}
+
+#[test]
+fn the_first_inventory_still_shows_a_missing_file() {
+    let fixture = Fixture::new();
+    let folder = fixture.folder.path();
+    discard_inventory(folder).unwrap();
+    fs::write(folder.join(INVENTORIES[1]), serde_json::to_vec(&logs::find(&folder.join("disk")).unwrap()).unwrap())
+        .unwrap();
+    assert_eq!(fixture.examined(), "");
+    fs::remove_file(fixture.files.last().unwrap()).unwrap();
+    assert!(fixture.damage().before_start().unwrap_err().to_string().ends_with(INVENTORIES[1]));
 }
 
 #[test]

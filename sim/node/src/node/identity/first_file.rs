@@ -3,7 +3,6 @@
 //! Otherwise a node that crashed just after its first write could return without its volume, unnoticed.
 
 use contract::admission::is_data;
-use host::storage::CreateHook;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Condvar, Mutex, PoisonError};
 use std::time::Duration;
@@ -30,10 +29,8 @@ impl FirstFile {
         *self.allowed.lock().unwrap_or_else(PoisonError::into_inner) = true;
         self.changed.notify_all();
     }
-}
 
-impl CreateHook for FirstFile {
-    fn before_create(&self, path: &str) {
+    pub(super) fn before_create(&self, path: &str) {
         let allowed = self.allowed.lock().unwrap_or_else(PoisonError::into_inner);
         if *allowed || !is_data(path) {
             return;

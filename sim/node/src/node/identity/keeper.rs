@@ -2,16 +2,17 @@
 
 use super::first_file::FirstFile;
 use super::gate::NodeGate;
-use super::{explain, last_run, peers, rejoin, stored};
-use crate::node::{Cluster, Monitor, StartError, backup, folder};
+use super::{explain, first_start, last_run, peers, rejoin, stored};
+use crate::node::{Cluster, Monitor, StartError, Store, backup, folder};
 use component::operator::{RESTORED, restore_record};
 use contract::admission::{Cookie, Mismatch};
 use contract::{Duration, NodeId};
 use host::gate::Gate;
 use host::node::cannot_listen;
-use host::storage::CreateHook;
+use host::storage::{FileHook, Mapping};
 use host::{Limits, Network, Security};
 use std::io;
+use std::os::fd::OwnedFd;
 use std::sync::Arc;
 use std::time::Instant;
 use tokio::net::TcpListener;
@@ -36,6 +37,24 @@ pub(crate) struct Keeper<'a> {
     gate: Arc<NodeGate>,
 }
 
+/// What a node does when its actors open a file.
+#[derive(Debug)]
+struct Files {
+    first_file: Arc<FirstFile>,
+    store: Store,
+}
+
+impl FileHook for Files {
+    fn before_create(&self, path: &str) {
+        self.first_file.before_create(path);
+    }
+
+    fn map(&self, path: &str, file: &OwnedFd) -> Option<Box<dyn Mapping>> {
+        let (_, map) = self.store.mapped.filter(|(prefix, _)| path.starts_with(prefix))?;
+        map(file.try_clone().ok()?.into()).ok()
+    }
+}
+
 /// Why a node's actors must stop.
 pub(crate) enum Interruption {
     /// A peer that was out of reach at the start shows that the disk is wrong.
@@ -50,10 +69,6 @@ impl<'a> Keeper<'a> {
         let described = &cluster.nodes[node];
         let path = cluster.folder(described);
         let replace = explain::replace_command(cluster, described);
-        if cluster.existing && folder::is_new(&path) {
-            let problem = format!("{} is empty, but the cluster file says `existing = true`", path.display());
-            return Err(StartError::Invalid(format!("{problem}: mount the volume, or run `{replace}`")));
-        }
         if path.join(folder::BACKUP).exists() {
             let remedy = "use `cluster restore`, which keeps revisions and fencing tokens from repeating";
             return Err(StartError::Invalid(format!("{} was copied from a backup by hand: {remedy}", path.display())));
@@ -67,12 +82,12 @@ impl<'a> Keeper<'a> {
         let was_behind = cookie.roster.restored_at() == last.restored_at() && cookie.is_behind(&last);
         let voters = rejoin::reconcile(cluster, &mut cookie, &peers::all(cluster, node, security.clone()).await);
         if was_behind || cookie.is_behind(&last) {
-            let witness = last_run::path(cluster).unwrap_or_default().display().to_string();
-            return Err(explain::rejection(cluster, described, Mismatch::Outdated, &[witness]));
+            return Err(explain::rejection(cluster, described, Mismatch::Outdated, &last_run::witnesses(cluster)));
         }
         let admitted = cookie.admit(&voters);
         admitted.map_err(|it| explain::rejection(cluster, described, it.mismatch, &it.witnesses))?;
         last_run::refuse_empty(cluster, std::slice::from_ref(&described.name))?;
+        first_start::check(cluster, node)?;
         check_size(cluster, node, &mut cookie)?;
         stored::make_stamp_durable(&path, &described.name).map_err(|error| {
             let remedy = "check the disk and its owner, and start the node again";
@@ -85,8 +100,9 @@ impl<'a> Keeper<'a> {
         Arc::<NodeGate>::clone(&self.gate)
     }
 
-    pub(crate) fn hook(&self) -> Arc<dyn CreateHook> {
-        Arc::<FirstFile>::clone(&self.gate.first_file)
+    pub(crate) fn hook(&self) -> Arc<dyn FileHook> {
+        let store = self.cluster.store_of(&self.cluster.nodes[self.node].name);
+        Arc::new(Files { first_file: Arc::clone(&self.gate.first_file), store })
     }
 
     /// The nodes that must confirm the latest restore before this node's actors run.
@@ -184,9 +200,9 @@ impl<'a> Keeper<'a> {
 
     /// Notes outside the data directory that this node has data. Returns `false` if that must be tried again.
     async fn note_disk(&self) -> bool {
-        let Some(path) = last_run::path(self.cluster) else { return true };
-        let (data, cookie) = (self.cluster.data.clone(), self.gate.state().cookie.clone());
-        spawn_blocking(move || last_run::add(&path, &data, &cookie)).await.unwrap_or(true)
+        let (paths, data) = (last_run::paths(self.cluster), self.cluster.data.clone());
+        let cookie = self.gate.state().cookie.clone();
+        spawn_blocking(move || last_run::add(&paths, &data, &cookie)).await.unwrap_or(true)
     }
 
     /// Records a clean stop. If that fails, the folder looks as it does after a crash.

@@ -2,6 +2,7 @@
 
 mod explain;
 mod first_file;
+mod first_start;
 mod gate;
 mod keeper;
 pub(crate) mod last_run;
@@ -14,6 +15,7 @@ pub(crate) mod stored;
 mod tests;
 
 pub(crate) use explain::AWAIT_HELP;
+pub(crate) use first_start::init;
 pub(crate) use keeper::{Interruption, Keeper};
 pub(crate) use replace::replace;
 

@@ -1,4 +1,4 @@
-//! Keeps the procedure of earlier releases working: `cluster check NODE --wait`, stop it, remove its folder, `cluster up`.
+//! Lets `cluster up` replace a folder that was removed after `cluster check NODE --wait` had said yes.
 //!
 //! The permit is a file in the data directory. A missing volume cannot use it: it leaves its mount point behind, or
 //! takes the permit with it.

@@ -6,7 +6,7 @@ use super::stored::{self, ROSTER, ReadError, StampFile};
 use super::{last_run, peers};
 use crate::node::backup::files::{self, At};
 use crate::node::cluster::Cluster;
-use crate::node::damage::{FINDINGS, INVENTORY};
+use crate::node::damage::{self, FINDINGS};
 use crate::node::folder::{self, BACKUP, RESTORING};
 use anyhow::{Context, Result, anyhow, bail};
 use contract::admission::{Cookie, Roster, Stamp};
@@ -36,15 +36,19 @@ pub(crate) fn replace(cluster: &Cluster, node: usize, keep_data: bool) -> Result
     let disk = path.join("disk");
     let kept = if !keep_data && stored::holds_data(&disk) { Some(set_aside(&path)?) } else { None };
     folder::reset(&path, &cluster.name, name).at(&path)?;
-    for file in [disk.join(STAMP), path.join(ROSTER), path.join(BACKUP), path.join(INVENTORY)] {
+    for file in [disk.join(STAMP), path.join(ROSTER), path.join(BACKUP)] {
         files::remove(&file)?;
     }
+    damage::discard_inventory(&path)?;
     if !keep_data {
         files::remove(&disk.join(component::operator::RESTORED))?;
         files::remove(&path.join(FINDINGS))?;
     }
     files::make_folder(&disk)?;
     if let Some(stamp) = stamp {
+        if !keep_data {
+            cluster.store_of(name).roll_back(&disk)?;
+        }
         stored::write_stamp(&path, &StampFile { node: name.clone(), stamp, running: false }).at(&disk)?;
     }
     files::hand_over(&path, &cluster.data)?;
