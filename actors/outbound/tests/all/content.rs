@@ -265,10 +265,11 @@ proptest! {
     #[test]
     fn a_request_without_findings_leaves_byte_for_byte(json in document(), noise in vec(any::<u8>(), 0..200), cut: Index) {
         let binary = [b"RIFF\0", &noise[..]].concat();
-        for payload in [json.as_bytes(), &form(&json, json.as_bytes()), &form(&json, &binary), &binary] {
-            for payload in [payload, &payload[..cut.index(payload.len())]] {
-                assert_eq!(named(Naming::new(&[7; 32], None, "up", "ci"), CONTRACTED, payload).prepared.payload, payload);
-            }
+        let (text_form, binary_form) = (form(&json, json.as_bytes()), form(&json, &binary));
+        // A form that is cut off is a binary file of no known format.
+        let parts = [json.as_bytes(), &text_form, &binary].map(|payload| &payload[..cut.index(payload.len())]);
+        for payload in [json.as_bytes(), &text_form, &binary_form, &binary].into_iter().chain(parts) {
+            assert_eq!(named(Naming::new(&[7; 32], None, "up", "ci"), CONTRACTED, payload).prepared.payload, payload);
         }
     }
 

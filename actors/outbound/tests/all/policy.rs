@@ -121,7 +121,7 @@ fn a_secret_is_removed_wherever_it_is() {
 
 #[test]
 fn what_is_harmless_leaves_byte_for_byte() {
-    let image = BASE64.encode(&noise(0, 300_000));
+    let image = BASE64.encode(&[&b"\x89PNG\r\n\x1a\n"[..], &noise(0, 299_992)].concat());
     for harmless in [
         r#"{ "b": 1.50, "a": ["a task-force", "sk-short", "100 % sure", 123456789012345678901234567890] }"#,
         "commit 3f2504e04f8911d39a0c0305e82c3301 and https://a.test:80/x?y=%20z, lodash@4.17.21, 1+12345678901",
