@@ -32,7 +32,7 @@ PUBLISHED = $(shell sed -n 's/^name = "\(stormproof.*\)"/-p \1/p' $(wildcard $(a
 MEMORY := $(or $(wildcard /dev/shm),$(TMPDIR),/tmp)
 TARGET := $(or $(CARGO_TARGET_DIR),target)
 # The release from which `make procedures` upgrades, and the runs that it selects, such as `bookies/load`.
-RELEASE := 95f0447a
+RELEASE := 0e3ccdcd
 RELEASED := $(abspath $(TARGET))/released/$(RELEASE)
 RELEASED_PROGRAM := $(RELEASED)/target/debug/stormproof
 PROCEDURES := idle load

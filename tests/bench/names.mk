@@ -29,7 +29,7 @@ bench/duel: ## Measures how soon this simulator and three others find twelve def
 	$(BUILD_PEERS) --workspace
 	target/peers/release/duel
 
-bench/first-failures: ## Prints the processor seconds to the first failure of flawed applications, beside the last release. PROGRAM and BEFORE name built programs; CASES and FLAGS='--budget 60' select less.
+bench/first-failures: ## Prints the processor seconds to the verdict, the story and the shrunk file of flawed applications, beside the last release and a loop that kills real processes. PROGRAM and BEFORE name built programs; CASES and FLAGS='--budget 60' select less.
 	$(if $(PROGRAM),,cargo build --profile cli --locked -p stormproof --features cli)
 	$(if $(BEFORE),,mkdir -p $(RELEASED) && git archive $(RELEASE) | tar -x -C $(RELEASED) && cd $(RELEASED) && cargo build --profile cli --locked --target-dir target -p stormproof --features cli)
 	python3 -B tests/programs/first_failures.py $(or $(PROGRAM),$(TARGET)/cli/stormproof) $(or $(BEFORE),$(RELEASED)/target/cli/stormproof) $(CASES) $(FLAGS)

@@ -33,6 +33,12 @@ def kills(role: str, scenario: Path, seed: int) -> bool:
     return any(dict(mark["facts"])["reason"] in ("crash", "power") for mark in exits)
 
 
+def without_date(scenario: Path) -> Path:
+    """With today's date, each night would have other runs."""
+    scenario.write_text(re.sub(r"(?m)^date .*\n", "", scenario.read_text()))
+    return scenario
+
+
 @dataclass(frozen=True)
 class Library:
     name: str
@@ -93,17 +99,14 @@ class Row:
         verdict = self.fails(scenario) if self.signature else self.passes(scenario)
         print(f"{self.name}: {verdict}; {processor_seconds() - before:.0f} processor seconds", flush=True)
 
-    def scenario(self) -> Path:
+    def scenario(self, program: str = STORMPROOF) -> Path:
         project = OUT / self.name
         self.library.install(project)
         variant = "unsafe" if self.variant == "unsafe" else "safe"
         flags = ["--env", f"VARIANT={variant}", "--step", STEP, "--received", self.library.received]
-        made = stormproof("new", project, *flags)
+        made = subprocess.run([program, "new", project, *flags], capture_output=True, text=True, check=False)
         demand(made.returncode == 0, made.stderr)
-        scenario = project / "stormproof.toml"
-        # With today's date, each night would have other runs.
-        scenario.write_text(re.sub(r"(?m)^date .*\n", "", scenario.read_text()))
-        return scenario
+        return without_date(project / "stormproof.toml")
 
     def passes(self, scenario: Path) -> str:
         swept = stormproof("sweep", scenario, "--seeds", f"0..{self.seeds}", "--recheck", 0)

@@ -57,6 +57,11 @@ pub trait Cell: Send {
     fn timers(&self) -> Vec<(u64, crate::Time)> {
         Vec::new()
     }
+    /// When it next needs a turn, by its node's monotonic clock, if its alarm may ring before that.
+    #[doc(hidden)]
+    fn due(&self) -> Option<crate::Time> {
+        None
+    }
     /// Whether the notice would have an effect now. If not, the host makes no event for it.
     #[doc(hidden)]
     fn wants(&self, _notice: Notice) -> bool {

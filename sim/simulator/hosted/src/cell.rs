@@ -5,7 +5,7 @@ use crate::backend::{Backend, executable, function};
 use crate::linux::net::Orphans;
 use crate::linux::tasks::Tasks;
 use crate::linux::{End, Os};
-use crate::outside::{DIVERGED, Input, Outside, Tape, diverge, report_to};
+use crate::outside::{DIVERGED, Input, Outside, Random, Tape, diverge, report_to};
 use crate::packet::Packet;
 use crate::setup::{Code, Setup};
 use contract::cell::{self, Blueprint, Cell, Stop};
@@ -19,6 +19,7 @@ use scenario::{Blame, Contact, Interruption, Report, Unwound};
 use std::cell::RefCell;
 use std::panic::{AssertUnwindSafe, catch_unwind, resume_unwind};
 use std::sync::Arc;
+use xxhash_rust::xxh3::xxh3_64_with_seed;
 
 /// An alarm that is this late was held up by a leap of the clocks, and may take seconds yet.
 const OVERDUE: Duration = Duration::from_secs(60);
@@ -35,16 +36,20 @@ impl Blueprint for Program {
     fn boot(&self, host: &mut dyn Host) -> Result<Box<dyn Cell>, Halt> {
         self.0.install_files(host)?;
         report_to(host, Report::Started);
+        let conditions = host.machine().map(|machine| machine.conditions());
+        let shared_at =
+            host.machine().and_then(|machine| machine.true_time().filter(|_| machine.conditions().shares_start));
         let boot = Boot {
             setup: Arc::clone(&self.0),
             seed: host.random(),
             message_bytes: host.message_bytes_max(),
             varies_threads: host.varies_threads(),
-            conditions: host.machine().map(|machine| machine.conditions()),
+            conditions,
+            shared_seed: shared_at.map(|at| xxh3_64_with_seed(self.0.name.as_bytes(), at.0)),
         };
         let state = RefCell::new(State::Recorded(Tape::default()));
         let mut hosted =
-            Hosted { boot, state, generation: 0, armed: None, awaits_healing: false, awaits_relief: false };
+            Hosted { boot, state, generation: 0, armed: None, due: None, awaits_healing: false, awaits_relief: false };
         if self.0.kind == RoleKind::Workload || self.0.application().is_some_and(Application::takes_steps) {
             host.mark(Fact::new(oracles::convergence::BEGAN));
         }
@@ -87,6 +92,8 @@ struct Boot {
     varies_threads: bool,
     /// `None` on a real host.
     conditions: Option<Conditions>,
+    /// The seed of a start that other runs share.
+    shared_seed: Option<u64>,
 }
 
 impl Boot {
@@ -97,7 +104,8 @@ impl Boot {
         outside.is_simulated = self.conditions.is_some();
         outside.has_tmpfs = outside.is_simulated && self.setup.capabilities.has_tmpfs;
         let conditions = outside.conditions;
-        let mut os = Os::new(&self.setup, outside, |random| Box::new(Harness::new(&self.setup, conditions, random)));
+        let harness = |random| Box::new(Harness::new(&self.setup, conditions, random)) as _;
+        let mut os = Os::new(&self.setup, outside, self.shared_seed.map(Random), harness);
         os.threads.is_varied = self.varies_threads;
         os
     }
@@ -188,6 +196,8 @@ struct Hosted {
     /// The generation of the latest alarm. Earlier alarms are ignored.
     generation: u32,
     armed: Option<Time>,
+    /// When it needs its next turn. An alarm for an earlier time stays armed.
+    due: Option<Time>,
     /// Every clone is asked about these, and must not be replayed for them.
     awaits_healing: bool,
     awaits_relief: bool,
@@ -202,6 +212,8 @@ impl Hosted {
     fn run_turn(&mut self, input: Input, host: &mut dyn Host) -> Result<(), Halt> {
         let state = self.state.get_mut();
         let began = host.now();
+        #[allow(clippy::disallowed_types, clippy::disallowed_methods, reason = "only a command's progress shows it")]
+        let stopwatch = self.boot.setup.capabilities.has_loader.then(std::time::Instant::now);
         state.process(&self.boot).turn(began, input, Some(host));
         while state.process(&self.boot).os().busy.wants_rewind {
             state.rewind(&self.boot, host);
@@ -210,8 +222,8 @@ impl Hosted {
         if os.busy.has_unproved_loop {
             report_to(host, Report::UnprovedLoop);
         }
-        if os.setup.capabilities.has_loader {
-            report_to(host, Report::SystemCalls(os.pace.calls()));
+        if let Some(stopwatch) = stopwatch {
+            report_to(host, Report::Cost { system_calls: os.pace.calls(), real_time: stopwatch.elapsed() });
         }
         self.awaits_healing = os.wants(Notice::Healed);
         self.awaits_relief = os.setup.capabilities.has_loader && os.wants(Notice::Relieved);
@@ -221,6 +233,7 @@ impl Hosted {
             // After disk calls its last facts lie in the future, and a world without events would stop before them.
             due = due.or(Some(os.outside.now).filter(|now| *now > began));
         }
+        self.due = due;
         // An alarm that rings too early does no harm, and saves setting one in each turn.
         if let Some(due) = due.filter(|due| self.armed.is_none_or(|armed| *due < armed || armed + OVERDUE < began)) {
             (self.armed, self.generation) = (Some(due), self.generation.wrapping_add(1));
@@ -322,6 +335,10 @@ impl Cell for Hosted {
 
     fn timers(&self) -> Vec<(u64, Time)> {
         self.state.borrow_mut().process(&self.boot).os().timers()
+    }
+
+    fn due(&self) -> Option<Time> {
+        self.due
     }
 
     fn wants(&self, notice: Notice) -> bool {

@@ -41,7 +41,13 @@ impl World {
     pub fn leap(&mut self, by: Duration) {
         let (now, by) = (self.now, nanos(by));
         self.queue.revise(|time, event| match event {
-            Event::Alarm { .. } => Revision::Move(now + by + wait_after_leap(time - now, by)),
+            Event::Alarm { process, .. } => {
+                // An alarm that rings early would find every timer of its program expired.
+                let state = &self.processes[*process];
+                let due = state.cell.as_ref().and_then(|cell| cell.due());
+                let wait = due.map_or(0, |due| nanos(due.since(self.nodes[state.node].clock.monotonic(now))));
+                Revision::Move(now + by + wait_after_leap(wait.clamp(time - now, (time - now).max(KEPT_WAIT)), by))
+            }
             _ => Revision::Keep,
         });
         for node in self.node_ids() {

@@ -120,6 +120,7 @@ impl Machine for ProcessHost<'_> {
         if !self.world.varies_threads {
             conditions.preemptions = 0;
         }
+        conditions.shares_start = self.world.shares_start(self.process, self.world.processes[self.process].started);
         conditions
     }
 

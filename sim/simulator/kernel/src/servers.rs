@@ -27,6 +27,10 @@ pub(crate) struct Servers {
     pub loops: BTreeMap<ProcessId, RestartLoop>,
     /// The length of the liveness phase, and its end once that is known.
     pub liveness: u64,
+    /// The servers whose starts other runs can share.
+    pub sharing: BTreeSet<ProcessId>,
+    /// How many drawn crashes a node may have in all, if its start is costly, and how many it has had.
+    pub crash_limits: BTreeMap<NodeId, (u32, u32)>,
     deadline: Option<u64>,
 }
 

@@ -12,6 +12,8 @@ use std::collections::{BTreeMap, BTreeSet};
 /// What the clients have done so far.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Work {
+    /// The pauses that have begun in the middle of a program's handler.
+    pub interruptions: Vec<crate::Interruption>,
     /// The open operations that no fault has met yet.
     pub undisturbed: BTreeSet<u64>,
     pub under_faults: u64,

@@ -22,6 +22,7 @@ use crate::process::{Adopted, Lifecycle, Node, Process, Table};
 use crate::queue::Queue;
 use crate::servers::Servers;
 use crate::settings::Settings;
+use crate::start_costs::FIRST_STARTS;
 use crate::steps::StepState;
 use crate::syscall::ProcessHost;
 use crate::topology::Topology;
@@ -141,7 +142,7 @@ impl World {
         world.conditions.seed = seed;
         for process in 0..world.processes.len() as u32 {
             // Real machines never boot in the same nanosecond.
-            let at = within(world.draw.bits(Identity::boot(process, 0), Purpose::Restart), 0, 1_000_000);
+            let at = within(world.draw.bits(Identity::boot(process, 0), Purpose::Restart), 0, FIRST_STARTS);
             world.queue.push(at, Event::Boot { process: ProcessId(process), after: 0 });
         }
         world.schedule_first_occurrences();
@@ -486,16 +487,18 @@ impl World {
         if self.waits_for_others(self.processes[process].node) {
             return;
         }
-        let state = &mut self.processes[process];
-        let node = &mut self.nodes[state.node];
+        let state = &self.processes[process];
+        let node = &self.nodes[state.node];
         // Healing and the operator schedule boots too, so several may be queued. Only the first one counts.
         if state.is_up() || state.lost || state.incarnation != after || node.absent || node.held {
             return;
         }
-        let not_before = node.paused_until.max(node.off_until).max(state.busy_until);
+        let earliest = node.paused_until.max(node.off_until).max(state.busy_until).max(self.now);
+        let not_before = self.start_time(process, earliest);
         if not_before > self.now {
             return self.queue.push(not_before, Event::Boot { process, after });
         }
+        let node = &mut self.nodes[state.node];
         if node.off {
             node.off = false;
             node.boot += 1;

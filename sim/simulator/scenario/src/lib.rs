@@ -46,7 +46,7 @@ pub mod units;
 pub mod verdict;
 
 pub use application_checks::final_checks::CHECKED;
-pub use application_readers::handovers::{DiskUse, Handover};
+pub use application_readers::handovers::{DiskUse, Handover, step_ids};
 pub use draw::liveness;
 pub use draw::setup::Drawn;
 pub use engine::stalls;
@@ -76,6 +76,6 @@ pub use programs::system_calls::{Unsimulated, trace};
 pub use programs::{host_files, template};
 pub use registry::{DefectInfo, Extra, Registry};
 pub use run::Finished;
-pub use run::rehearsal::Rehearsal;
+pub use run::rehearsal::{Proof, Rehearsal};
 pub use verdict::disk_needs::DiskNeeds;
 pub use verdict::{Points, Verdict, stored_run, token};

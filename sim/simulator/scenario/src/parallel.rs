@@ -4,6 +4,7 @@ use std::sync::{Mutex, PoisonError, mpsc};
 
 /// The most results that wait in memory for a slower one before them.
 const AHEAD_MAX: usize = 256;
+const ATTEND_EVERY: std::time::Duration = std::time::Duration::from_millis(200);
 
 /// The number of threads: `jobs`, or one per core by default.
 pub fn threads(jobs: Option<u16>) -> usize {
@@ -22,9 +23,20 @@ pub fn in_order<I: Send, R: Send>(
     threads: usize,
     items: impl IntoIterator<Item = I, IntoIter: Send>,
     work: impl Fn(I) -> R + Sync,
-    mut collect: impl FnMut(R) -> bool,
+    collect: impl FnMut(R) -> bool,
 ) {
-    if threads <= 1 {
+    attended(threads, items, work, collect, None);
+}
+
+/// Like [`in_order`]. With `attend`, the calling thread does no work, and calls that several times a second while it waits.
+pub fn attended<I: Send, R: Send>(
+    threads: usize,
+    items: impl IntoIterator<Item = I, IntoIter: Send>,
+    work: impl Fn(I) -> R + Sync,
+    mut collect: impl FnMut(R) -> bool,
+    attend: Option<&dyn Fn()>,
+) {
+    if threads <= 1 && attend.is_none() {
         items.into_iter().map(work).all(collect);
         return;
     }
@@ -45,7 +57,7 @@ pub fn in_order<I: Send, R: Send>(
         drop(ready);
         Some(collect(result))
     };
-    coordinate(threads, &work_on_next, &mut collect_if_ready);
+    coordinate(threads, &work_on_next, &mut collect_if_ready, attend);
 }
 
 /// The part of [`in_order`] that is the same for all types. Threads and channels take long to compile.
@@ -53,6 +65,7 @@ fn coordinate(
     threads: usize,
     work_on_next: &(dyn Fn() -> Option<()> + Sync),
     collect_if_ready: &mut dyn FnMut(usize) -> Option<bool>,
+    attend: Option<&dyn Fn()>,
 ) {
     std::thread::scope(|scope| {
         let (room, taken) = mpsc::sync_channel(AHEAD_MAX + threads);
@@ -66,8 +79,14 @@ fn coordinate(
         let is_alone = (0..threads).take_while(start).count() == 0;
         drop((room, done));
         let mut next = 0;
+        let wait = || loop {
+            match finished.recv_timeout(ATTEND_EVERY) {
+                Err(mpsc::RecvTimeoutError::Timeout) => attend.into_iter().for_each(|attend| attend()),
+                received => break received.ok(),
+            }
+        };
         // If this machine refuses all threads, the caller does the work.
-        for () in finished.iter().chain(std::iter::from_fn(|| is_alone.then(work_on_next).flatten())) {
+        for () in std::iter::from_fn(wait).chain(std::iter::from_fn(|| is_alone.then(work_on_next).flatten())) {
             while let Some(goes_on) = collect_if_ready(next) {
                 if !goes_on {
                     return;

@@ -34,6 +34,7 @@ mod touched;
 pub mod tracer;
 
 pub use causes::{Near, Slice};
+pub use course::Narration;
 pub use debug_text::{Bracket, Compound, PRETTY_DEPTH_MAX, entry, fuzz_debug_text};
 pub use locate::Spot;
 pub use locate::tracee::Tracee;

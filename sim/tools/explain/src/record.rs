@@ -9,7 +9,7 @@ use contract::plan::{Plan, ProcessPlan, RoleKind};
 use contract::timer::Alarm;
 use contract::{NodeId, Time};
 use kernel::{FaultSpec, Happening, Note, What, World};
-use scenario::{Drawn, Mask, Registry, Scenario};
+use scenario::{CHECKED, Drawn, Mask, Registry, Scenario};
 use std::collections::{BTreeMap, BTreeSet};
 
 /// Runs `drawn` with notes.
@@ -20,7 +20,7 @@ pub(crate) fn with_notes(scenario: &Scenario, registry: &Registry, drawn: &Drawn
 /// Records the events of a course. Repeats them unless the course has their notes.
 pub(crate) fn along(course: &Course, scenario: &Scenario, registry: &Registry, drawn: &Drawn) -> Run {
     let mut outline = oracles::Outline::default();
-    let repeated = (!course.has_notes()).then(|| {
+    let repeated = course.noted().is_none().then(|| {
         let mut engine = narrating(scenario, registry, drawn).along(course.end.route());
         while course.continues(&engine) {
             course.advance(&mut engine);
@@ -29,12 +29,18 @@ pub(crate) fn along(course: &Course, scenario: &Scenario, registry: &Registry, d
         engine
     });
     let ended = course.end.clone().ended();
-    let (engine, last) = repeated.as_ref().map_or((&course.end, course.last), |engine| (engine, u64::MAX));
+    let noted = course.noted().unwrap_or(&course.end);
+    let (engine, last) = repeated.as_ref().map_or((noted, course.last), |engine| (engine, u64::MAX));
     if repeated.is_none() {
         ended.history.iter().filter(|seen| seen.event <= last).for_each(|seen| outline.see(seen));
     }
     let healed = engine.healed_at().map(|at| at.0);
-    let verdict = scenario.finish(drawn.seed, ended).verdict;
+    let last_check =
+        ended.history.iter().rfind(|seen| seen.event <= last && seen.mark.kind == CHECKED).map(|it| it.event);
+    let mut verdict = scenario.finish(drawn.seed, ended).verdict;
+    if let Some(check) = last_check.filter(|_| course.is_abridged()) {
+        verdict.end_evidence_at(check);
+    }
     let world = engine.world();
     let plan = world.plan();
     let end = world.happenings().find(|it| it.event == last && last < world.events()).map_or(world.now(), |it| it.at);

@@ -1,7 +1,7 @@
 //! The content of a report, before it is rendered.
 
 use crate::causes::{self, Slice};
-use crate::course::{Course, quiet};
+use crate::course::{Course, Narration, quiet};
 use crate::deciding::Curve;
 use crate::difference::{self, Difference};
 use crate::faults::{self, Fault};
@@ -152,6 +152,11 @@ impl Report {
     pub fn before_alarm(scenario: &Scenario, registry: &Registry, drawn: &Drawn, alarm: Alarm) -> Option<Report> {
         let whole = Course::first(scenario, registry, drawn, true, Some(alarm));
         (*whole.end.phase() != Phase::Over(End::Late)).then(|| Report::along(whole, scenario, registry, drawn))
+    }
+
+    /// The same for a run that has been made already.
+    pub fn of_narration(narration: Narration, scenario: &Scenario, registry: &Registry, drawn: &Drawn) -> Report {
+        Report::along(narration.0, scenario, registry, drawn)
     }
 
     fn along(whole: Course, scenario: &Scenario, registry: &Registry, drawn: &Drawn) -> Report {

@@ -14,7 +14,6 @@ mod examples;
 mod judge;
 pub mod outputs;
 mod real;
-mod rehearsal;
 mod show;
 pub mod test;
 

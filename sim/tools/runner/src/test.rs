@@ -21,7 +21,6 @@
 
 #![allow(clippy::disallowed_types, clippy::disallowed_methods, reason = "tests read their variables and write reports")]
 
-use crate::rehearsal::{self, Refusal};
 use contract::time::Duration;
 use explain::Tracee;
 use explain::locate::tracee;
@@ -144,12 +143,7 @@ fn sweep(
     options: &Options,
     shrinking: &shrink::Options,
 ) -> Result<(), Box<dyn Error>> {
-    if rehearsal::is_needed(&scenario) {
-        let notice = rehearsal::rehearse(&scenario, registry, options.run_limit);
-        if let Some(notice) = notice.map_err(|(Refusal::Machine(why) | Refusal::Scenario(why))| why)? {
-            show(&notice);
-        }
-    }
+    let options = &Options { rehearses: true, ..options.clone() };
     let folder = folder(&test_name(), &scenario);
     let (is_replaced, is_one_seed) = (is_set(SCENARIO), is_set(SEED));
     // Whoever names a run wants to see that one, and no stored failure.
@@ -181,7 +175,7 @@ fn sweep(
     let failure = match first_failures.first() {
         // A shrunk scenario is explained already, in the folder from which it probably comes.
         Some(first) if is_replaced => first.verdict.lines(),
-        Some(first) => explain(first, registry, shrinking, &folder.join(FAILURES))?,
+        Some(first) => explain(first, registry, shrinking, &folder.join(FAILURES), journal.as_ref())?,
         None => Vec::new(),
     };
     let headline = Vec::from_iter((exit == Exit::Vacuous).then(|| "the sweep is inconclusive".to_owned()));
@@ -194,11 +188,13 @@ fn explain(
     registry: &Registry,
     options: &shrink::Options,
     folder: &Path,
+    journal: Option<&Journal>,
 ) -> Result<Vec<String>, Box<dyn Error>> {
     let name = test_name();
     let kept = folder.join(failure.name());
     let limit = RunLimit::new(Duration::ZERO);
-    let mut inquiry = Inquiry::new(failure, registry, &limit, Some(folder), false);
+    let mut inquiry =
+        Inquiry::new(failure, registry, &limit, Some(folder), false).after(journal.map_or(&[], Journal::told));
     let tracee = |file: String| Tracee::of_test(&name, (SCENARIO, Some(file).filter(|it| !Token::is_one(it))?));
     inquiry.tell(true, &tracee)?;
     inquiry.refine(options, &tracee)?;

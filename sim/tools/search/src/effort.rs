@@ -33,6 +33,8 @@ pub struct Effort {
 pub(crate) struct Shrinking {
     /// Whether it first tries a few large steps, which saves most of the small ones if they succeed.
     pub starts_boldly: bool,
+    /// Whether the least effort is content with one fault and the steps that it needs.
+    pub may_stop_early: bool,
     /// Whether it finds the facts that the shrunk file must reach, which takes several runs.
     pub demands_facts: bool,
     /// Whether the run that lists those facts gives way to the time limit. Without that run, the file demands nothing.
@@ -55,6 +57,7 @@ const LINKED: Effort = Effort {
     bisects_in_batches: false,
     shrinking: Shrinking {
         starts_boldly: false,
+        may_stop_early: false,
         demands_facts: true,
         limits_listing: false,
         controls_each_amount: true,
@@ -78,6 +81,7 @@ const EXECUTABLES: Effort = Effort {
 /// Every run of an application has the facts that the simulator reports for it, and each control would start all of it.
 const APPLICATION: Effort = Effort {
     shrinking: Shrinking {
+        may_stop_early: true,
         demands_facts: false,
         controls_each_amount: false,
         final_runs: [2, 4],

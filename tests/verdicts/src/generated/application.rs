@@ -15,7 +15,7 @@ const MISTAKES: [(&str, Option<&str>); 12] = [
     ("deaf", Some("worker")),
     ("no_timeout", Some("worker")),
     ("no_key", None),
-    ("wipe", None),
+    ("wipe", Some("ledger")),
     ("stale", None),
 ];
 

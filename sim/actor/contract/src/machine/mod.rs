@@ -168,6 +168,8 @@ pub struct Conditions {
     pub has_rests: bool,
     /// `swarm.omit`: the steps of an executable may never draw some of their values.
     pub omits_values: bool,
+    /// `swarm.starts`: until it first talks, this incarnation depends only on its node, its disk and the time.
+    pub shares_start: bool,
     /// These hold for actors too.
     pub disk: DiskGuarantees,
 }

@@ -8,7 +8,12 @@ use std::sync::Arc;
 ///
 /// Checkpoints never change a run, so all values are equal.
 #[derive(Clone, Default)]
-pub struct Checkpoints(pub Option<Arc<dyn Any + Send + Sync + UnwindSafe + RefUnwindSafe>>);
+pub struct Checkpoints {
+    /// Only the host knows its type.
+    pub store: Option<Arc<dyn Any + Send + Sync + UnwindSafe + RefUnwindSafe>>,
+    /// Whether it keeps only shared starts, as for runs with different seeds.
+    pub is_for_starts: bool,
+}
 
 impl PartialEq for Checkpoints {
     fn eq(&self, _: &Checkpoints) -> bool {

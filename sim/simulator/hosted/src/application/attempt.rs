@@ -126,3 +126,14 @@ fn may_be_out_of_service(cx: &mut Context<'_>, peer: ProcessId) -> bool {
 fn has_fault(cx: &mut Context<'_>, peer: ProcessId, within: Duration) -> bool {
     cx.linux.outside().fault_behind(Symptom::Outage(peer), within).is_some()
 }
+
+/// The wait before the next attempt at a step or a health check.
+pub(super) fn wait_after(failures: usize) -> Duration {
+    /// In milliseconds. The last one repeats.
+    const WAITS: [u64; 5] = [100, 200, 500, 1_000, 2_000];
+    nth_wait(&WAITS, failures)
+}
+
+pub(super) fn nth_wait(waits: &[u64], nth: usize) -> Duration {
+    Duration::from_millis(waits[nth.min(waits.len() - 1)])
+}

@@ -5,7 +5,7 @@
 //! row. A run finds its disks prepared, and goes by the first pass.
 
 use super::Context;
-use super::jobs::wait_after;
+use super::attempt::wait_after;
 use contract::plan::RoleKind;
 use contract::program::HEALTHY;
 use contract::{Duration, Fact};

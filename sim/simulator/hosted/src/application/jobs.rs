@@ -3,7 +3,7 @@
 //! A node has one job at a time. Its processes are unrelated to the node's own program, and end with its shell.
 //! A server that takes steps keeps a bookmark, so that it goes on with the same step after a crash.
 
-use super::attempt::Attempt;
+use super::attempt::{Attempt, nth_wait, wait_after};
 use super::health::{self, Checks};
 use super::repeats::Attempts;
 use super::replies::Refusal;
@@ -26,10 +26,10 @@ use std::collections::BTreeMap;
 const FIRST_PAUSE: Duration = Duration::from_millis(100);
 /// The pause before a later step is one of these, in milliseconds.
 const PAUSES: [u64; 4] = [1, 50, 150, 300];
-/// The waits after failed attempts, in milliseconds. The last one repeats.
-const STEP_WAITS: [u64; 5] = [100, 200, 500, 1_000, 2_000];
 /// During a long outage, the wait is this part of the time for which the steps have failed, because attempts are costly.
 const BACKOFF_PART: u32 = 3;
+/// At other times it is this part, because `limits.liveness` may be hours.
+const LEAST_PART: u32 = 64;
 /// A limit on the rate may count refused requests too, so the waits after this status double up to this time.
 const THROTTLED: (&str, Duration) = ("429", Duration::from_secs(128));
 
@@ -132,15 +132,6 @@ impl Jobs {
     }
 }
 
-/// The wait before the next attempt at a step or a health check.
-pub(super) fn wait_after(failures: usize) -> Duration {
-    nth_wait(&STEP_WAITS, failures)
-}
-
-fn nth_wait(waits: &[u64], nth: usize) -> Duration {
-    Duration::from_millis(waits[nth.min(waits.len() - 1)])
-}
-
 impl Jobs {
     /// Returns the node's own program, if it has one.
     pub fn boot(&mut self, cx: &mut Context<'_>) -> Option<Command> {
@@ -233,7 +224,7 @@ impl Jobs {
         let grown = failing / BACKOFF_PART;
         let left = Duration::from_nanos(cx.linux.outside().ask_machine(|machine| nanos(machine.outage_left())));
         self.is_backing_off = grown.min(left) > usual;
-        grown.min(left).max(usual)
+        grown.min(left).max(usual).max(failing / LEAST_PART)
     }
 
     /// Goes on where the previous incarnation has ended, if there was one.

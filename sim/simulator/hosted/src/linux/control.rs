@@ -34,6 +34,7 @@ impl Control<'_> {
     /// Makes all further choices follow from `seed` alone. Returns random bits that do too.
     pub fn reseed(&mut self, seed: u64) -> u64 {
         let (os, mut seeds) = (&mut *self.0, Random(seed));
+        os.end_shared_start();
         os.outside.random = Random(seeds.bits());
         os.entropy = Random(seeds.bits());
         let spare = seeds.bits();
@@ -58,6 +59,7 @@ impl Control<'_> {
     /// Returns its id and its standard output.
     pub fn spawn(&mut self) -> (u32, Handle) {
         let os = &mut *self.0;
+        os.end_shared_start();
         let id = os.threads.first_number + os.threads.started;
         os.threads.current = os.threads.spawn(None, id);
         os.processes.add_auxiliary(&os.setup, id);

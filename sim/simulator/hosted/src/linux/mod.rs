@@ -29,6 +29,7 @@ mod prctl;
 mod preemption;
 mod privileges;
 mod process;
+mod shared_start;
 mod sigio;
 mod signalfd;
 pub mod signals;
@@ -98,6 +99,7 @@ pub struct Os {
     pub busy: busy_wait::BusyWaits,
     streak: wake_ups::Streak,
     quirks: waiting::Quirks,
+    shared_start: Option<Box<shared_start::SharedStart>>,
 
     // Its input and output.
     descriptors: Descriptors,
@@ -117,15 +119,20 @@ pub struct Os {
 }
 
 impl Os {
-    /// `observer` gets a random stream of its own.
-    pub fn new(setup: &Arc<Setup>, mut outside: Outside, observer: impl FnOnce(Random) -> Box<dyn Observer>) -> Os {
+    /// `observer` gets a random stream of its own. A start that other runs share draws from `shared`.
+    pub fn new(
+        setup: &Arc<Setup>,
+        mut outside: Outside,
+        mut shared: Option<Random>,
+        observer: impl FnOnce(Random) -> Box<dyn Observer>,
+    ) -> Os {
         // These streams take nothing from the main one, so that one more draw here does not shift the schedule.
         let mut seeds = Random(!outside.random.0);
         let preemption = preemption::Preemption::new(Random(seeds.bits()), outside.conditions.preemptions, setup);
         let mut threads = Threads::default();
         threads.has_priorities = preemption.has_priorities();
         let quirks = waiting::Quirks::draw(Random(seeds.bits()));
-        let first_id = process::draw_first_id(&mut seeds);
+        let first_id = process::draw_first_id(shared.as_mut().unwrap_or(&mut seeds));
         threads.first_number = first_id;
         let pauses = if setup.capabilities.has_processes { outside.conditions.preemptions } else { 0 };
         let mut os = Os {
@@ -142,6 +149,7 @@ impl Os {
             busy: busy_wait::BusyWaits::default(),
             streak: wake_ups::Streak::default(),
             quirks,
+            shared_start: None,
             entropy: Random(outside.random.bits()),
             descriptors: Descriptors::default(),
             owners: sigio::Owners::default(),
@@ -157,6 +165,9 @@ impl Os {
             os.net.lookup_time = net::LookupTime::Slow;
         }
         os.open_standard_streams();
+        if let Some(seeds) = shared {
+            os.begin_shared_start(seeds);
+        }
         os
     }
 
@@ -170,6 +181,7 @@ impl Os {
     #[inline]
     pub fn begin(&mut self, now: Time, input: Input) {
         self.outside.begin(now, &input);
+        self.follow_shared_start(matches!(&input, Input::Packet { packet, .. } if packet.has_data()));
         self.net.begin_turn();
         self.diagnostics.is_traced = self.outside.is_traced(&self.setup.name);
         self.pace.begin_turn(now, matches!(input, Input::Packet { .. }), self.outside.is_simulated);
@@ -398,7 +410,11 @@ impl Os {
     #[inline]
     fn disk_timing(&self) -> DiskTiming {
         let overlaps = self.outside.conditions.overlaps_disk_calls && self.threads.count() > 1;
-        if overlaps { DiskTiming::Deferred } else { DiskTiming::Blocking }
+        match overlaps {
+            _ if self.is_in_shared_start() => DiskTiming::Prepaid,
+            true => DiskTiming::Deferred,
+            false => DiskTiming::Blocking,
+        }
     }
 
     #[inline]
@@ -407,7 +423,9 @@ impl Os {
             self.outside.timing = DiskTiming::Prepaid;
         }
         self.descriptors.opens_inheritable = call.opens_inheritable;
+        let sent = self.outside.sent;
         let reply = self.dispatch(call, syscall);
+        self.follow_shared_start(self.outside.sent > sent);
         self.outside.timing = self.disk_timing();
         if self.outside.touched.is_some() {
             self.refresh_mapped();

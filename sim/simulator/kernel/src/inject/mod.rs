@@ -19,6 +19,8 @@ mod points;
 mod process;
 mod version_skew;
 
+pub use process::Interruption;
+
 use crate::clock;
 use crate::disk_fault::DiskEffect;
 use crate::draw::{StreamFor, index, within};
@@ -132,7 +134,10 @@ impl World {
         }
         let Occurrence { lasts, gap, .. } = occurrence;
         let is_too_early = self.is_bootstrapping() && spec.is_permanent();
-        if !spec.skips(number) && !is_too_early {
+        let is_drawn_crash =
+            spec.occurrences.is_none() && !spec.is_timed() && spec.fault().is_some_and(|it| it.kind.is_crash());
+        let is_too_costly = is_drawn_crash && !self.affords_crash(occurrence.target, None);
+        if !spec.skips(number) && !is_too_early && !is_too_costly {
             match &spec.kind {
                 SlotKind::Fault(fault) if self.take_ration(fault, &mut occurrence) => {
                     self.begin_fault(fault, occurrence);

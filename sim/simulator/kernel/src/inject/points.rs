@@ -153,6 +153,8 @@ impl World {
     ) -> Option<(usize, u32)> {
         let slots = self.slots_for(victim, at, kind, stamp);
         let is_resting = self.is_quiet() || self.work.held_faults.is_some();
+        let bits = self.work.points.as_ref().map(|points| points.choice.bits_of_point(at));
+        let affords_crash = self.affords_crash(self.topology.node_of(victim), bits);
         let points = self.work.points.as_deref_mut().filter(|_| !slots.is_empty())?;
         let is_open = points.choice.see(at);
         if !is_open || points.pending.is_some() || self.now <= points.rests_until || is_resting {
@@ -165,7 +167,8 @@ impl World {
             let spec = &self.slots[*slot];
             let is_listed = spec.occurrences.as_ref().map(|listed| listed.contains(&at.occurrence()));
             let has_room = self.faults.counts()[*slot].asked < spec.limit.into();
-            has_room && is_listed.unwrap_or_else(|| points.choice.wants(at))
+            let is_affordable = affords_crash || spec.fault().is_none_or(|it| !it.kind.is_crash());
+            has_room && is_listed.unwrap_or_else(|| is_affordable && points.choice.wants(at))
         };
         Some((slots.into_iter().find(is_chosen)?, at.occurrence()))
     }

@@ -13,13 +13,24 @@ use crate::world::World;
 use contract::machine::Notice;
 use contract::time::nanos;
 use contract::timer::Alarm;
-use contract::{Fact, NodeId, Payload, ProcessId};
+use contract::{Duration, Fact, NodeId, Payload, ProcessId, Time};
 use rand_chacha::ChaCha8Rng;
 use rand_core::Rng;
 use std::sync::Arc;
 
 /// Marks the random stream that decides what a power loss leaves.
 const LOSS_STREAM: u32 = 1 << 31;
+
+/// A pause in the middle of a handler. The program has already reported its later deeds, with the times that they would have had.
+#[derive(Clone, Debug)]
+pub struct Interruption {
+    /// The program.
+    pub process: ProcessId,
+    /// The rest of its handler.
+    pub span: std::ops::RangeInclusive<Time>,
+    /// How much later that happens.
+    pub delay: Duration,
+}
 
 impl World {
     /// Kills a process, for drivers and debuggers. It starts again after `down_for`.
@@ -150,6 +161,7 @@ impl World {
     }
 
     fn note_crash(&mut self, slot: usize, victim: ProcessId) {
+        self.count_crash(self.topology.node_of(victim));
         self.faults.impacts.record(slot, self.topology.node_of(victim), Impact::Exit, self.now);
         self.steps.crashed(victim, Identity::crash(victim.0, self.fault_key(slot), self.faults.occurrence(slot)));
     }
@@ -305,6 +317,11 @@ impl World {
         }
     }
 
+    /// The pauses that have begun in the middle of a program's handler, in order.
+    pub fn interruptions(&self) -> &[Interruption] {
+        &self.work.interruptions
+    }
+
     /// Keeps a node from running, without its programs being told.
     pub(crate) fn suspend(&mut self, target: NodeId, lasts: u64) {
         let now = self.now;
@@ -315,6 +332,10 @@ impl World {
         for &process in Arc::clone(self.topology.on(target)).iter() {
             let state = &mut self.processes[process];
             let inside_a_span = state.busy_until > now;
+            if inside_a_span && state.is_program {
+                let (span, delay) = (Time(now)..=Time(state.busy_until), Duration::from_nanos(lasts));
+                self.work.interruptions.push(Interruption { process, span, delay });
+            }
             if state.hung_until > now {
                 state.hung_until += lasts;
             }

@@ -110,6 +110,11 @@ impl Choice {
         hash([sighting.occurrence().into(), self.seed, 2])
     }
 
+    /// Random bits that all sightings of a point in this run have in common.
+    pub fn bits_of_point(&self, sighting: &Sighting) -> u64 {
+        hash([sighting.point.into(), self.seed, 3])
+    }
+
     /// A new point soon after a crash is part of the recovery, unless that repeats a rare step.
     fn is_rare(&self, sighting: &Sighting) -> bool {
         let is_calm = !sighting.is_first_step && !self.crashes_in.contains_key(&sighting.step.id);

@@ -43,6 +43,15 @@ pub(super) struct Wishes<'a> {
     pub every_hour: bool,
 }
 
+/// Why a moment gets a landing.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Occasion {
+    Tick,
+    /// It is only a full hour.
+    Hour,
+    Other,
+}
+
 impl Landings {
     /// For a watch from `began` on. The seeds of a round take turns among the kinds of marks.
     pub fn new(seed: u64, date: Duration, began: Time, length: Duration, ticks: Vec<Ticks>) -> Landings {
@@ -69,8 +78,8 @@ impl Landings {
         from + (every - Duration::from_nanos_u128(since))
     }
 
-    /// Takes the next moment before `last`, and says whether it is a tick.
-    pub fn take(&mut self, now: Time, last: Time, wishes: Wishes<'_>) -> Option<(Time, bool)> {
+    /// Takes the next moment before `last`.
+    pub fn take(&mut self, now: Time, last: Time, wishes: Wishes<'_>) -> Option<(Time, Occasion)> {
         let from = now + NEAREST;
         let has_turn = |timer: &&PendingTimer| {
             let own = self.owners.iter().filter(|owner| **owner == timer.owner).count();
@@ -80,10 +89,12 @@ impl Landings {
         let tick = self.ticks.iter().filter(|_| self.ticks_left > 0).map(|it| self.next_tick(*it, from)).min();
         let marks = self.marks.into_iter().take(if wishes.timers.is_some() { self.marks.len() } else { 1 });
         let hour = wishes.every_hour.then(|| self.next_tick(Ticks { every: HOUR, offset: Duration::ZERO }, from));
-        let others = [timer.map(|it| it.due), tick, hour, wishes.work_since.map(|since| since + HALFWAY)];
-        let moment = marks.chain(others.into_iter().flatten()).filter(|it| (from..last).contains(it)).min()?;
+        let others = [timer.map(|it| it.due), tick, wishes.work_since.map(|since| since + HALFWAY)];
+        let other = marks.chain(others.into_iter().flatten()).filter(|it| (from..last).contains(it)).min();
+        let moment = other.into_iter().chain(hour.filter(|it| *it < last)).min()?;
         self.owners.extend(timer.filter(|timer| timer.due == moment).map(|timer| timer.owner));
         self.ticks_left -= u32::from(tick == Some(moment));
-        Some((moment, tick == Some(moment)))
+        let occasion = if other == Some(moment) { Occasion::Other } else { Occasion::Hour };
+        Some((moment, if tick == Some(moment) { Occasion::Tick } else { occasion }))
     }
 }

@@ -25,6 +25,8 @@ const LIST_GAP: Duration = Duration::from_secs(2);
 const FRUITLESS_CRASHES: u64 = 3;
 /// The time of one more run is granted for this many crashes, because the restarts are not the program's idea.
 const CRASHES_A_RUN: u64 = 5;
+/// The restarts of one node may cost about this many system calls in a run.
+const RESTART_CALLS: u64 = 200_000;
 /// The most quiet time that does not count towards `limits.safety`. A program may ask for more again and again.
 const QUIET_MAX: Duration = Duration::from_secs(3_600);
 
@@ -46,6 +48,8 @@ pub(super) struct Storm {
     script: Option<(Duration, Duration)>,
     /// The latest progress, and the number of crashes before it.
     progress: (Time, u64),
+    /// Whether it has learnt what the first start of each server costs.
+    has_weighed: bool,
     /// The crashes for which the run has been granted more real time.
     granted_crashes: u64,
     clients_done: Option<Time>,
@@ -82,6 +86,7 @@ impl Storm {
             has_faults: drawn.present.contains(&true),
             script: scenario.script(&drawn.settings.faults),
             progress: (Time::ZERO, 0),
+            has_weighed: false,
             granted_crashes: 0,
             clients_done: None,
             rationed_at: None,
@@ -101,6 +106,12 @@ impl Storm {
     pub fn is_over(&mut self, run: &mut Engine, rounds: &mut Rounds, steps: &mut ExtraSteps) -> bool {
         if matches!(self.stage, Stage::Beginning) {
             self.stage = Windows::of(run).map_or(Stage::Usual, Stage::Long);
+        }
+        if self.has_steps
+            && run.judge.activity.first_success.is_some()
+            && !std::mem::replace(&mut self.has_weighed, true)
+        {
+            limit_costly_crashes(run);
         }
         let now = run.world.now();
         let is_spent = match &mut self.stage {
@@ -227,6 +238,14 @@ impl Storm {
             rounds.begin(run);
         }
         self.has_lost_patience(now) || listed.is_some_and(|standing| standing != Standing::Open)
+    }
+}
+
+/// A server whose start is costly crashes less often in each run, so that a sweep gets to further seeds.
+fn limit_costly_crashes(run: &mut Engine) {
+    for (process, calls) in run.judge.logs.calls_per_start() {
+        let node = run.world.plan().processes[process.0 as usize].node;
+        run.world.limit_crashes(node, (RESTART_CALLS / calls.max(1)).max(1) as u32);
     }
 }
 

@@ -20,6 +20,11 @@ use contract::{Duration, NodeId, Time};
 const OMITTED_STEPS: &str = "`finally` fails after one more step, also without faults, so no step has followed the faults: \
     let it pass for any number of steps, or set `limits.extra_steps = false`";
 
+/// A server that polls would end a slice at each tick, for hours.
+const LONG_SLICE: Duration = Duration::from_secs(5);
+/// The time of one more run is granted for this many system calls, because the hours of waiting are not the program's idea.
+const CALLS_A_RUN: u64 = 100_000;
+
 /// The state of the watch.
 #[derive(Clone)]
 pub(super) struct Watch {
@@ -45,6 +50,8 @@ pub(super) struct Watch {
     first_landing: Option<Time>,
     /// How many steps it has asked for, and how many nodes take each.
     steps: (u64, u64),
+    /// The calls that the run had made when it was last granted more real time.
+    granted_calls: u64,
 }
 
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -93,6 +100,7 @@ impl Watch {
             awake: Duration::ZERO,
             first_landing: None,
             steps: (0, takers),
+            granted_calls: calls,
         }
     }
 
@@ -149,6 +157,9 @@ impl Watch {
         };
         run.phase = Phase::Calm(until.max(soon));
         run.pass_idle_time(until);
+        if self.plan.mode == WatchMode::Thorough && !self.is_done {
+            run.slice = run.slice.max(Some(until.min(run.world.now() + LONG_SLICE)));
+        }
     }
 
     fn follow_step(&mut self, run: &mut Engine) {
@@ -222,6 +233,9 @@ impl Watch {
         let has_quick_jobs = self.has_quick_jobs || checks.has_passed_within(AWAKE) || !checks.are_open();
         let outlook = Outlook { is_done: self.is_done, changed, has_quick_jobs };
         let (now, calls) = (run.world.now(), run.judge.logs.system_calls());
+        if calls >= self.granted_calls + CALLS_A_RUN {
+            (self.granted_calls, run.alarm) = (calls, run.later_alarm());
+        }
         match self.plan.next(now, calls, outlook, || run.world.pending_timers()) {
             Next::Look(at) => self.waits_for = Wait::Look(at),
             Next::Rest(until) => self.waits_for = Wait::Rest(until),

@@ -4,7 +4,7 @@
 //! system must then be awake for a while: timers fire only once after it, and libraries count their ticks. Costs are in
 //! system calls, which are the same on every machine.
 
-use super::landings::{HOUR, LEAD, Landings, Wishes};
+use super::landings::{HOUR, LEAD, Landings, Occasion, Wishes};
 use crate::engine::route::WatchMode;
 use contract::{Duration, Time};
 use kernel::PendingTimer;
@@ -18,6 +18,8 @@ const fn minutes(count: u64) -> Duration {
 pub(crate) const AWAKE: Duration = minutes(2);
 /// How long it runs after the moment of another landing.
 pub(super) const GLANCE: Duration = Duration::from_secs(30);
+/// How long it runs after each full hour, so that a scheduler that looks at the clock every minute sees that hour.
+const AT_THE_HOUR: Duration = Duration::from_secs(65);
 /// A job may go on for this long after it has taken effect, and a leap would make it overdue.
 const REST: Duration = Duration::from_secs(5);
 /// The first leap is short enough to be waited out instead. The second step comes at that time too.
@@ -81,6 +83,8 @@ pub(super) struct WatchPlan {
     calls_before: u64,
     /// The start of the watch, or the end of the latest leap.
     pub awake_since: Time,
+    /// For how long it stays awake from then on, if it has work left.
+    awake_for: Duration,
     pub leaps: u32,
     /// The latest step.
     pub step: Option<Stepped>,
@@ -120,6 +124,7 @@ impl WatchPlan {
             landings,
             calls_before: calls,
             awake_since: now,
+            awake_for: AWAKE,
             leaps: 0,
             step: None,
             next_look: now,
@@ -179,7 +184,8 @@ impl WatchPlan {
             WatchMode::NoLeapUntil(until) => self.end(is_done).min(until.max(self.work_since() + TRIAL_LEAP)),
             _ => self.end(is_done),
         };
-        let patient_until = (changed + self.liveness).max((self.awake_since.max(self.work_since()) + AWAKE).min(end));
+        let awake_until = (self.awake_since + self.awake_for).max(self.work_since() + AWAKE);
+        let patient_until = (changed + self.liveness).max(awake_until.min(end));
         if !is_done && now < patient_until {
             return Next::Look(patient_until.min(now + REST.max(now.since(changed))));
         } else if is_done && self.is_step_due(now, end) {
@@ -261,9 +267,13 @@ impl WatchPlan {
         let timers = can_afford.then(timers);
         let work_since = (!is_done).then(|| self.work_since());
         let every_hour = !is_done && self.mode == WatchMode::Thorough && self.cost_of(HOUR) <= LAST_HOUR_MAX;
-        match self.landings.take(now, last - GLANCE, Wishes { timers: timers.as_deref(), work_since, every_hour }) {
-            Some((moment, true)) => Next::Leap(moment - LEAD, moment + GLANCE.max(self.liveness)),
-            Some((moment, false)) => Next::Leap(moment - LEAD, moment + GLANCE),
+        let landing =
+            self.landings.take(now, last - GLANCE, Wishes { timers: timers.as_deref(), work_since, every_hour });
+        self.awake_for = if let Some((_, Occasion::Hour)) = landing { LEAD + AT_THE_HOUR } else { AWAKE };
+        match landing {
+            Some((moment, Occasion::Tick)) => Next::Leap(moment - LEAD, moment + GLANCE.max(self.liveness)),
+            Some((moment, Occasion::Hour)) => Next::Leap(moment - LEAD, moment + AT_THE_HOUR),
+            Some((moment, Occasion::Other)) => Next::Leap(moment - LEAD, moment + GLANCE),
             None => Next::Leap(last, last + AWAKE),
         }
     }

@@ -15,6 +15,7 @@ use crate::file::Scenario;
 use crate::programs::node_logs::node_of;
 use contract::plan::{Plan, RoleKind};
 use contract::{HaltCause, Observed, ProcessId, Time};
+use kernel::{Interruption, World};
 use std::collections::{BTreeMap, BTreeSet};
 
 /// The executables of a run, and when they have ended.
@@ -23,6 +24,7 @@ pub(crate) struct Custody {
     nodes: BTreeMap<ProcessId, Node>,
     /// Whether several roles of servers could lose a step.
     has_suspects: bool,
+    interruptions: Vec<Interruption>,
 }
 
 #[derive(Clone)]
@@ -82,7 +84,17 @@ impl Custody {
         };
         let nodes = BTreeMap::from_iter((0..plan.processes.len() as u32).map(ProcessId).filter_map(node));
         let roles = BTreeSet::from_iter(nodes.values().filter(|it| it.is_server).map(|it| it.role));
-        Custody { has_suspects: roles.len() > 1, nodes }
+        Custody { has_suspects: roles.len() > 1, nodes, interruptions: Vec::new() }
+    }
+
+    pub fn follow(&mut self, world: &World) {
+        self.interruptions.extend_from_slice(world.interruptions().get(self.interruptions.len()..).unwrap_or_default());
+    }
+
+    /// When a node really did something, if a pause came in between.
+    fn true_time(&self, deed: &Moment) -> Time {
+        let own = self.interruptions.iter().filter(|it| it.process == deed.node);
+        own.fold(deed.at, |at, pause| if pause.span.contains(&at) { at + pause.delay } else { at })
     }
 
     pub fn see(&mut self, seen: &Observed) {
@@ -146,7 +158,7 @@ impl Custody {
             self.nodes
                 .get(&it.node)
                 .and_then(|node| node.exits.get(it.incarnation - 1))
-                .is_none_or(|exit| it.at <= exit.at)
+                .is_none_or(|exit| self.true_time(it) <= exit.at)
         };
         let all = handovers.by_id.get(&id).into_iter().flatten();
         let real = all.filter(|it| has_happened(&it.sent) && self.nodes.contains_key(&it.to)).map(|it| {

@@ -99,6 +99,11 @@ impl Handovers {
         }
     }
 
+    /// When the last message with this id was sent, if that is known.
+    pub fn last_sent(&self, id: u64) -> Option<Time> {
+        self.by_id.get(&id).filter(|all| all.len() < MESSAGES_MAX)?.iter().map(|message| message.sent.at).max()
+    }
+
     /// A new connection may have the address of one that has never got its answer.
     pub fn note_connection(&mut self, caller: SocketAddr) {
         self.awaited.remove(&caller);

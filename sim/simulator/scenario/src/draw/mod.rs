@@ -14,6 +14,7 @@ mod long;
 mod points;
 pub(crate) mod setup;
 mod sizes;
+mod starts;
 mod tempo;
 
 pub(crate) use knobs::{FarKnob, far_knob};

@@ -12,6 +12,7 @@
 mod checks;
 mod firings;
 mod giving_up;
+mod onlooker;
 mod overtime;
 mod patience;
 mod phase;
@@ -45,6 +46,7 @@ use std::sync::Arc;
 
 pub use crate::programs::monitor::Alarm;
 pub use firings::Firing;
+pub use onlooker::Onlooker;
 pub use phase::{End, Ended, Phase};
 pub use route::Route;
 pub(crate) use schedule::Milestone;
@@ -98,6 +100,8 @@ pub struct Engine {
     pub(crate) far_knob: Option<draw::FarKnob>,
     /// Ends the run when it returns true.
     pub alarm: Option<Alarm>,
+    /// Sees the run before each slice, and so do the further runs of its seed.
+    pub onlooker: Option<Onlooker>,
     /// Called by [`Engine::step`] with the next event's number before its handler, and with `None` before the oracles.
     pub around_steps: fn(Option<u64>),
 }
@@ -174,6 +178,7 @@ impl Engine {
             stall: StallCheck { pending: Vec::new(), due: Time::ZERO },
             patience: None,
             alarm: None,
+            onlooker: None,
             around_steps: |_| {},
         };
         engine.prepare_servers(drawn);
@@ -194,6 +199,11 @@ impl Engine {
     /// Makes a run that has not begun repeat the one that had this route.
     pub fn along(self, route: &Route) -> Engine {
         Engine { route: route.clone(), ..self }
+    }
+
+    /// Spares a run that has not begun the further runs that would only confirm this violation, which others have done.
+    pub fn expect_violation(&mut self, signature: &str) {
+        (self.known_failure, self.explains) = (Some(signature.to_owned()), false);
     }
 
     /// The way to this run from the start of its seed.
@@ -240,6 +250,9 @@ impl Engine {
         if self.is_out_of_real_time() {
             self.phase = Phase::Over(End::Late);
             return;
+        }
+        if let Some(onlooker) = &self.onlooker {
+            onlooker(self);
         }
         // First the forks and liveness checks that are due in this slice.
         let was_storm = self.is_in_safety_phase();

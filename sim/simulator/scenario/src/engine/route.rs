@@ -31,6 +31,11 @@ impl Route {
         Route { check, ..Route::default() }
     }
 
+    /// Whether both have the same events until the clocks first leap.
+    pub fn continues(&self, earlier: &Route) -> bool {
+        (&self.check, self.omits_extra_steps) == (&earlier.check, earlier.omits_extra_steps)
+    }
+
     /// The liveness check that the run turns into.
     pub fn check(&self) -> Option<&Check> {
         self.check.as_ref()

@@ -27,6 +27,9 @@ impl Engine {
             let servers = scenario.nodes_where(|group, _| group.is_executable_server());
             world.back_off_restarts(&servers, scenario.limits.liveness);
         }
+        if scenario.shares_starts(drawn.seed) {
+            world.share_starts(&scenario.nodes_where(|group, _| group.is_executable_server()));
+        }
         if scenario.has_ordered_start() {
             world.order_starts(&scenario.nodes_where(|group, _| group.is_executable_server()), scenario.start_needs());
         }

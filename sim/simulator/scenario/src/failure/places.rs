@@ -80,6 +80,11 @@ pub fn here() -> Origin {
     Origin(frames.into())
 }
 
+/// Like [`here`], for a run that has only executables. Unwinding the simulator's own stack would be slow, and name no line.
+pub fn in_executable() -> Origin {
+    foreign::stack().unwrap_or_default()
+}
+
 /// Resolves addresses to files and lines, and caches the results.
 #[derive(Debug, Default)]
 pub struct Symbols {

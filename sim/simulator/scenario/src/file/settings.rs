@@ -217,6 +217,9 @@ settings! {
         "Leaves out some values of an executable's `draws` in some seeds. On by default if `faults` or `knobs` is.";
     children as bool: Form::Switch,
         "Lets the crashes of an application kill only a child process in some seeds. Follows `faults` if left out.";
+    starts as bool: Form::Switch,
+        "Lets the servers of an application restart only at whole seconds, so that a sweep can reuse their starts. If \
+         left out, most seeds do so, unless the file says when a server restarts.";
 
     [budget: BudgetOptions, BUDGET]
     damage: Form::Damage, "How many nodes of a role may lose durable data in one run: role = number.";

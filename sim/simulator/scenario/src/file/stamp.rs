@@ -28,7 +28,8 @@ impl Stamp {
     const DRAWN_MIX: Stamp = Stamp(10);
     /// From here on, most seeds of an application give its crashes `points`.
     const POINTS: Stamp = Stamp(12);
-    /// From here on, seeds draw long faults, aimed delays, killed children, errors of outside services and extra steps.
+    /// From here on, seeds draw long faults, aimed delays, killed children, errors of outside services, extra steps and
+    /// shared starts.
     const LONG_FAULTS: Stamp = Stamp(13);
 
     /// Parses the stamp of a token.
@@ -113,11 +114,13 @@ impl Scenario {
         let lacked_extra_steps = is_earlier && !self.extra_step_takers().is_empty();
         let spared_children = is_earlier && self.kills_children() && self.faults.iter().any(FaultEntry::may_kill_child);
         let lacked_backoff = stamp < Stamp::BACKOFF && self.groups.iter().any(NodeGroup::is_executable_server);
+        let had_own_starts = is_earlier && self.draws_shared_starts();
         let (conditions, had_fixed_steps) = (self.conditions(), stamp < Stamp::VARIED_STEPS);
         for (was_off, key, setting) in [
             (lacked_backoff, &mut self.options.limits.backoff, "limits.backoff = false"),
             (lacked_extra_steps, &mut self.options.limits.extra_steps, "limits.extra_steps = false"),
             (spared_children, &mut self.options.swarm.children, "swarm.children = false"),
+            (had_own_starts, &mut self.options.swarm.starts, "swarm.starts = false"),
             (had_fixed_steps && conditions.has_rests, &mut self.options.swarm.rests, "swarm.rests = false"),
             (had_fixed_steps && conditions.omits_values, &mut self.options.swarm.omit, "swarm.omit = false"),
         ] {

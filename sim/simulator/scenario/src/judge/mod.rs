@@ -177,6 +177,7 @@ impl Judge {
         self.causes.tell(world, &mut self.alarms);
         self.exposure.follow(world);
         self.other_builds.follow(world);
+        self.custody.follow(world);
         if let Some(setup) = &mut self.setup {
             setup.follow(world);
         }

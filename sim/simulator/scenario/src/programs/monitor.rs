@@ -10,7 +10,7 @@ use super::system_calls::{CallLog, Unsimulated};
 use crate::application_readers::handovers::{DiskUse, Handover, Moment};
 use crate::failure::panics::{self, Interruption, Unwound};
 use crate::mask::Mask;
-use contract::{ProcessId, Time};
+use contract::{Duration, ProcessId, Time};
 use kernel::World;
 use std::mem::take;
 use std::net::SocketAddr;
@@ -26,8 +26,8 @@ pub enum Report<'a> {
     Started,
     /// It has printed these bytes at this true time.
     Output { at: Time, bytes: &'a [u8], mask: &'a Mask },
-    /// The incarnation has made this many system calls so far.
-    SystemCalls(u64),
+    /// The incarnation has made this many system calls so far, and its latest turn has taken this real time.
+    Cost { system_calls: u64, real_time: Duration },
     /// Linux may have answered differently.
     Unsimulated(Unsimulated),
     /// A loop was taken for a busy wait without proof.
@@ -102,7 +102,10 @@ impl Monitor {
         match report {
             Report::Started => log.begin_incarnation(),
             Report::Output { at, bytes, mask } => log.print(at, bytes, mask),
-            Report::SystemCalls(count) => log.system_calls.1 = count,
+            Report::Cost { system_calls, real_time } => {
+                log.system_calls.1 = system_calls;
+                log.real_time += real_time;
+            }
             Report::Unsimulated(answer) => self.calls.count(answer),
             Report::UnprovedLoop => log.has_unproved_loop = true,
             Report::Contact(contact) => log.contacts.note(contact),

@@ -5,7 +5,7 @@ use super::excerpts::Head;
 use crate::application_readers::handovers::Handovers;
 use crate::mask::Mask;
 use contract::plan::{NodePlan, Plan};
-use contract::{ProcessId, Time};
+use contract::{Duration, ProcessId, Time};
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::sync::LazyLock;
 
@@ -45,6 +45,8 @@ pub(crate) struct NodeLog {
     pub(super) incarnations: usize,
     /// The system calls of an executable, in earlier incarnations and in the current one.
     pub(super) system_calls: (u64, u64),
+    /// Only the progress of a command may depend on this.
+    pub(super) real_time: Duration,
     pub(super) has_unproved_loop: bool,
     pub(super) has_unfinished_child: bool,
     /// The program or library whose absence has ended the run.
@@ -134,6 +136,17 @@ impl NodeLogs {
     /// The system calls of all executables: a measure of what the run has cost that is the same on every machine.
     pub fn system_calls(&self) -> u64 {
         self.nodes.values().map(|log| log.system_calls.0 + log.system_calls.1).sum()
+    }
+
+    /// Each program with the mean of the system calls of its incarnations.
+    pub fn calls_per_start(&self) -> impl Iterator<Item = (ProcessId, u64)> {
+        let mean = |log: &NodeLog| (log.system_calls.0 + log.system_calls.1) / log.incarnations.max(1) as u64;
+        self.nodes.iter().map(move |(process, log)| (*process, mean(log)))
+    }
+
+    /// The real time that each program has taken.
+    pub fn real_times(&self) -> impl Iterator<Item = (ProcessId, Duration)> {
+        self.nodes.iter().map(|(process, log)| (*process, log.real_time))
     }
 
     /// The programs with an interrupted loop that might have ended by itself on a faster machine.

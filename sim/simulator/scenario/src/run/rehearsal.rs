@@ -1,5 +1,6 @@
 //! Tries an application once without faults, so that a wrong command does not look like a thousand bugs.
 
+use crate::application::watch_plan::AWAKE;
 use crate::engine::{Alarm, End};
 use crate::failure::exit::Exit;
 use crate::file::{Scenario, ScenarioKind};
@@ -51,6 +52,38 @@ impl Scenario {
         let mut lines = [causes, logs.missed_ports(plan), logs.last_lines(plan), gaps].concat();
         self.mask().apply(&mut lines);
         Ok(Rehearsal::Broken(lines))
+    }
+}
+
+/// How much a run with faults has shown of what a run without them would.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Proof {
+    /// No step has succeeded.
+    None,
+    /// The application starts, but its check may be wrong.
+    Starts,
+    /// Its steps take effect, and its check shows that.
+    Works,
+}
+
+impl Finished {
+    /// What this run has shown about an application.
+    pub fn proof(&self, scenario: &Scenario) -> Proof {
+        let Finished { verdict, world, judge, .. } = self;
+        let has_lost_some = judge.violation().is_some_and(|it| it.loss)
+            && judge.final_checks.has_passed_within(AWAKE)
+            && !judge.final_checks.has_relapsed()
+            && !world.decisions().is_empty();
+        if judge.activity.first_success.is_none() && verdict.exit() != Exit::Passed {
+            Proof::None
+        } else if (has_lost_some || !verdict.failed())
+            && judge.risk.doubt.is_none()
+            && causes(self, scenario).is_empty()
+        {
+            Proof::Works
+        } else {
+            Proof::Starts
+        }
     }
 }
 

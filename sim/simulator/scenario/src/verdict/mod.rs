@@ -174,6 +174,14 @@ impl Verdict {
         self.findings.evidence()
     }
 
+    /// Lets an earlier event that has shown the same stand for all evidence after it.
+    pub fn end_evidence_at(&mut self, event: u64) {
+        for finding in &mut self.findings.list {
+            finding.events.iter_mut().for_each(|own| *own = event.min(*own));
+            finding.events.dedup();
+        }
+    }
+
     /// The lines of the findings that explain the result.
     pub fn lines(&self) -> Vec<String> {
         self.findings.lines()

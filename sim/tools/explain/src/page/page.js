@@ -176,7 +176,7 @@ function fillHead() {
   const pairs = [
     ["Scenario", DATA.scenario], ["Seed", DATA.seed], ["Virtual time", seconds(DATA.virtual_time)],
     ["Events", (RUNS.failing.events.length + RUNS.failing.left_out + DATA.tail).toLocaleString("en")],
-    ["Not shown", DATA.tail && "the last " + DATA.tail.toLocaleString("en") + " events of the stall"], ["Fingerprint", DATA.fingerprint], ["Signature", DATA.signature],
+    ["Not shown", DATA.tail && "the last " + DATA.tail.toLocaleString("en") + " events, in which the run only waits"], ["Fingerprint", DATA.fingerprint], ["Signature", DATA.signature],
     ["Blame", DATA.blame?.culprit],
   ];
   by("meta").replaceChildren(...pairs.filter(([, value]) => value).map(([name, value]) => element("div", {}, element("dt", {}, name), element("dd", {}, value))));

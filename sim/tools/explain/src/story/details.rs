@@ -147,7 +147,8 @@ fn causes(out: &mut Formatter<'_>, run: &Run, slice: &Slice) -> fmt::Result {
         }
     }
     if run.tail() > 0 {
-        writeln!(out, "          the run goes on for {} without converging", counted(run.tail(), "more event"))?;
+        let how = if run.has_evidence() { "in which nothing more is seen of the step" } else { "without converging" };
+        writeln!(out, "          the run goes on for {} {how}", counted(run.tail(), "more event"))?;
     }
     writeln!(out, "(* {})\n", summary::evidence(run))
 }

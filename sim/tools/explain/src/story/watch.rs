@@ -56,8 +56,8 @@ pub(super) fn watch(
 ) -> (Vec<Watched>, Subject) {
     let mut subject = Subject::of(run, &course.end);
     let has_actors = run.events.iter().any(|event| is_handler(event) && !is_hosted(&drawn.plan, event));
-    let mut all = if course.has_notes() && !has_actors {
-        from_notes(course.end.world(), run, &mut subject)
+    let mut all = if let Some(noted) = course.noted().filter(|_| !has_actors) {
+        from_notes(noted.world(), run, &mut subject)
     } else {
         from_repetition(course, scenario, registry, drawn, run, first, &mut subject)
     };

@@ -9,13 +9,6 @@ pub type Line = Box<dyn Fn(Duration) -> String + Send + Sync>;
 /// The lines are cleared when this is dropped.
 pub struct Bar(#[cfg(feature = "terminal")] indicatif::ProgressBar);
 
-impl Bar {
-    /// Says what the command is waiting for, and for how long.
-    pub fn waiting(console: &Console<'_>, what: &'static str) -> Option<Bar> {
-        Bar::show(console, Box::new(move |elapsed| format!("{what}, {}", clock(elapsed))))
-    }
-}
-
 #[cfg(feature = "terminal")]
 impl Bar {
     /// `None` unless the error output is a terminal that can move its cursor.

@@ -12,6 +12,8 @@ use std::time::Duration;
 
 /// With this many cells, the bar and its text fit into 60 columns.
 const CELLS: usize = 12;
+/// Without a bar, a slow run says this often what it is doing.
+const SILENCE_MAX: Duration = Duration::from_secs(10);
 
 /// Shows progress.
 pub struct Progress<'a, 'c> {
@@ -24,6 +26,8 @@ pub struct Progress<'a, 'c> {
     pub json: bool,
     /// The first failure, so that a long sweep can go on while somebody looks at it.
     first: String,
+    /// What the second line of the bar says about failures.
+    failures: String,
 }
 
 /// How far a sweep has come.
@@ -85,7 +89,7 @@ impl<'a, 'c> Progress<'a, 'c> {
     /// Starts the clock. Prints only occasional lines by default.
     pub fn new(console: &'a mut Console<'c>) -> Self {
         let (pace, status) = (Pace::start(), Arc::default());
-        Progress { console, pace, bar: None, status, json: false, first: String::new() }
+        Progress { console, pace, bar: None, status, json: false, first: String::new(), failures: String::new() }
     }
 
     /// Replaces the lines by a bar, on a terminal. `limit` is the time after which the sweep ends at the latest.
@@ -124,7 +128,8 @@ impl Watcher for Progress<'_, '_> {
         *lock(&self.status) = status;
         let failures = (failed > 0).then(|| format!("{failed} failed{}", self.first));
         if let Some(bar) = &self.bar {
-            bar.remark(failures.unwrap_or_else(|| "no failure so far".to_owned()));
+            self.failures = failures.unwrap_or_else(|| "no failure so far".to_owned());
+            bar.remark(self.failures.clone());
         } else {
             let failures = failures.map_or_default(|failures| format!(", {failures}"));
             self.pace.tell(self.console, || format!("{}{}{failures}", status.count(), status.estimate(elapsed)));
@@ -133,6 +138,15 @@ impl Watcher for Progress<'_, '_> {
 
     fn note(&mut self, message: &str) {
         self.print(|console| console.note(message));
+    }
+
+    fn waits_for(&mut self, activity: &str) {
+        match &self.bar {
+            Some(bar) if self.first.is_empty() => bar.remark(activity.to_owned()),
+            Some(bar) => bar.remark(format!("{}; {activity}", self.failures)),
+            None if self.pace.last.elapsed() >= SILENCE_MAX => self.pace.tell(self.console, || activity.to_owned()),
+            None => {}
+        }
     }
 }
 

@@ -5,7 +5,6 @@ mod summary;
 use super::progress::Progress;
 use super::{Error, Outcome, Session, check_folder, listen_for_interrupt, record, trial, write_file};
 use crate::console::Console;
-use crate::rehearsal::{self, Refusal};
 use clap::Args;
 use contract::time::Duration;
 use explain::Tracee;
@@ -73,11 +72,8 @@ pub struct SweepArgs {
 /// Runs the sweep and reports.
 pub fn sweep(session: &mut Session<'_, '_>, args: &SweepArgs) -> Outcome {
     let mut scenarios = prepare(session, args)?;
-    for scenario in scenarios.iter().filter(|it| rehearsal::is_needed(it)) {
-        rehearse(session, scenario, args.options.run_limit)?;
-    }
     let interrupt = listen_for_interrupt()?;
-    let mut options = Options { interrupted: interrupt.asked.clone(), ..args.options.clone() };
+    let mut options = Options { interrupted: interrupt.asked.clone(), rehearses: true, ..args.options.clone() };
     if let Some(files) = &options.changed {
         let mut tell = |line| session.console.note(line);
         options.portions = changed::apportion(&mut scenarios, files, &mut tell).map_err(Error::usage)?;
@@ -100,7 +96,7 @@ pub fn sweep(session: &mut Session<'_, '_>, args: &SweepArgs) -> Outcome {
     let swept = sweep::sweep(&scenarios, session.registry, &options, journal.as_mut(), &mut progress);
     let wall = progress.end();
     let tallies = swept.map_err(|error| match error {
-        sweep::Stopped::Outdated(why) => Error::Usage(why),
+        sweep::Stopped::Outdated(why) | sweep::Stopped::Broken(why) => Error::Usage(why),
         _ => Error::infrastructure(error),
     })?;
     let exit = tallies.iter().fold(Exit::Passed, |exit, tally| exit.or_graver(tally.outcome().0));
@@ -182,20 +178,6 @@ fn prepare(session: &mut Session<'_, '_>, args: &SweepArgs) -> Result<Vec<Scenar
     Ok(scenarios)
 }
 
-/// Refuses to sweep an application that does not work even without faults.
-fn rehearse(session: &mut Session<'_, '_>, scenario: &Scenario, run_limit: Duration) -> Result<(), Error> {
-    let bar = super::bar::Bar::waiting(session.console, "trying it without faults");
-    let rehearsal = rehearsal::rehearse(scenario, session.registry, run_limit);
-    drop(bar);
-    match rehearsal {
-        Ok(None) => {}
-        Ok(Some(notice)) => session.console.note(notice),
-        Err(Refusal::Machine(why)) => return Err(Error::infrastructure(why)),
-        Err(Refusal::Scenario(why)) => return Err(Error::usage(why)),
-    }
-    Ok(())
-}
-
 fn say_portions(session: &mut Session<'_, '_>, portions: &[changed::Portion]) {
     for changed::Portion { scenario, time, aims, .. } in portions.iter().filter(|portion| portion.time > 0.0) {
         let aims = if aims.is_empty() { String::new() } else { format!(", with faults after {}", aims.join(", ")) };
@@ -262,7 +244,8 @@ fn inquire(
     let is_resumed = swept.journal.is_some_and(Journal::is_resumed);
     let mut inquiries = Vec::new();
     for first in first_failures.iter().take(FAILURES_MAX) {
-        let mut inquiry = Inquiry::new(first, session.registry, &limit, failures.as_deref(), is_resumed);
+        let inquiry = Inquiry::new(first, session.registry, &limit, failures.as_deref(), is_resumed);
+        let mut inquiry = inquiry.after(swept.journal.map_or(&[], Journal::told));
         let is_told = inquiry.tell(inquiries.is_empty(), &tracee).map_err(Error::infrastructure)?;
         if let Some(folder) = inquiry.folder().filter(|_| is_told) {
             session
@@ -292,7 +275,7 @@ fn refine(session: &mut Session<'_, '_>, args: &SweepArgs, inquiry: &mut Inquiry
     let first = inquiry.first;
     let regressions = args.save_regressions.as_deref().filter(|_| !first.scenario.is_negative());
     let time = if inquiry.folder().is_some() || regressions.is_some() { args.shrink_time } else { Duration::ZERO };
-    let options = shrink::Options::new(Some(time), args.options.threads());
+    let options = shrink::Options::after_sweep(first.scenario, time, args.options.threads());
     if inquiry.will_shrink(&options) {
         session.console.note(format!("shrinking {} (seed {})", first.name(), first.verdict.seed));
     }

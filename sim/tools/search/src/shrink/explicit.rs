@@ -31,6 +31,7 @@ pub fn explicit(scenario: &Scenario, drawn: &Drawn) -> Scenario {
     *switches = Default::default();
     switches.limits = scenario.lowers_limits(drawn.seed).then_some(true);
     switches.steps = (has_programs && scenario.reseeds_steps()).then_some(true);
+    switches.starts = scenario.shares_starts(drawn.seed).then_some(true);
     switches.threads = scenario.options.swarm.threads;
     if has_programs {
         explicit.set_conditions(scenario.conditions());

@@ -29,6 +29,8 @@ pub struct Failure<'a> {
     stall: Option<Stall>,
     /// How long a candidate may make no progress; `None` if it runs to the end of `limits.liveness`.
     pub patience: Option<Duration>,
+    /// Whether candidates end as soon as they have been checked.
+    skips_watch: bool,
     /// Whether any process is a hosted program.
     pub has_programs: bool,
     /// Whether any of those is a function, which runs in the memory of the simulator.
@@ -67,9 +69,27 @@ pub struct Repetition {
     patience: Option<Duration>,
     /// The events that it takes to get to the failure.
     events: u64,
+    skips_watch: bool,
 }
 
 impl Repetition {
+    /// `None` unless the same failure shows before the watch.
+    pub fn without_watch(
+        start: &Scenario,
+        registry: &Registry,
+        verdict: &Verdict,
+        alarm: &Alarm,
+    ) -> Option<Repetition> {
+        let start = without_watch(start);
+        let drawn = drawn(&start)?;
+        let observed = observe(&start, registry, &drawn, None, Some(alarm.clone()));
+        let (own, events) = (&observed.finished.verdict, verdict.events.max(observed.failing.events));
+        let is_same = own.signature() == verdict.signature()
+            && has_same_ids(own, verdict)
+            && observed.failing.copied_at.is_none();
+        is_same.then_some(Repetition { drawn, observed, patience: None, events, skips_watch: true })
+    }
+
     /// `None` if the failure does not repeat before the alarm.
     pub fn of(start: &Scenario, registry: &Registry, verdict: &Verdict, alarm: &Alarm) -> Option<Repetition> {
         let drawn = drawn(start)?;
@@ -88,7 +108,7 @@ impl Repetition {
             alone.swarm.liveness = false;
             events += observe(&alone, registry, &drawn, None, Some(alarm.clone())).finished.verdict.events;
         }
-        Some(Repetition { drawn, observed, patience, events })
+        Some(Repetition { drawn, observed, patience, events, skips_watch: false })
     }
 }
 
@@ -102,17 +122,20 @@ impl<'a> Failure<'a> {
         verdict: &'a Verdict,
         repetition: Repetition,
     ) -> (Self, Failing) {
-        let Repetition { drawn, observed: Observed { finished, failing, stalled, .. }, patience, events } = repetition;
+        let Repetition { drawn, observed, patience, events, skips_watch } = repetition;
+        let Observed { finished, failing, stalled, .. } = observed;
+        let controlled = if skips_watch { &without_watch(start) } else { start };
         let executables = start.nodes_where(|group, _| group.executable().is_some());
         let programs = || drawn.plan.processes.iter().filter(|process| explain::model::is_program(process));
         let failure = Failure {
             envelope: Envelope(origin),
             registry,
             checks: &schedule.checks,
-            controls: Controls::new(origin, start, registry, &schedule.search),
+            controls: Controls::new(origin, controlled, registry, &schedule.search),
             verdict,
             stall: stalled.map(|core| Stall::of(start, &finished, &core)),
             patience,
+            skips_watch,
             has_programs: programs().next().is_some(),
             has_functions: programs().any(|process| !executables.contains(&process.node)),
             events_max: with_slack(events),
@@ -122,18 +145,12 @@ impl<'a> Failure<'a> {
 
     /// Whether the verdict names an id from the description of this step.
     pub fn is_about(&self, step: &kernel::Step) -> bool {
-        self.named_ids().any(|id| step.words.contains(id))
+        named_ids(self.verdict).any(|id| step.words.contains(id))
     }
 
     /// Whether the verdict names the step that the victim of this crash held.
     pub fn is_suspect(&self, crash: &Injection) -> bool {
-        crash.held.is_some_and(|held| self.named_ids().any(|id| id.parse() == Ok(held)))
-    }
-
-    fn named_ids(&self) -> impl Iterator<Item = &str> {
-        const ID_DIGITS: usize = 7;
-        let numbers = self.verdict.failure().into_iter().flat_map(|failure| &failure.ids).map(String::as_str);
-        numbers.filter(|number| number.len() >= ID_DIGITS)
+        crash.held.is_some_and(|held| named_ids(self.verdict).any(|id| id.parse() == Ok(held)))
     }
 
     /// Whether the time for convergence ran out.
@@ -150,13 +167,15 @@ impl<'a> Failure<'a> {
         let runs_on = self.verdict.exit() == Exit::NotConverged || candidate.swarm.liveness;
         let cut = if runs_on { self.events_max } else { with_slack(events_max).min(self.events_max) };
         drawn.settings.events_max = drawn.settings.events_max.min(cut);
+        let run = if self.skips_watch { &without_watch(candidate) } else { candidate };
         let Observed { finished, failing, stalled, is_late } =
-            observe(candidate, self.registry, &drawn, self.patience, alarm);
+            observe(run, self.registry, &drawn, self.patience, alarm);
         let stalls_alike = |original: &Stall| {
             stalled.as_ref().is_some_and(|core| Stall::of(candidate, &finished, core).is_part_of(original))
         };
         // The last two checks make further runs, so they come last.
         let is_same = finished.verdict.signature() == self.verdict.signature()
+            && (!self.skips_watch || has_same_ids(&finished.verdict, self.verdict))
             && failing.events <= events_max
             && self.envelope.allows_injections(candidate, &failing.injections)
             && self.stall.as_ref().is_none_or(stalls_alike)
@@ -174,6 +193,12 @@ impl<'a> Failure<'a> {
             && self.envelope.allows_injections(candidate, &failing.injections)
             && self.controls.vouch_for(candidate);
         is_bug.then(|| OtherFailure::new(signature.to_owned(), candidate, verdict.events))
+    }
+
+    /// Whether another failure also shows with the watch. Without one, a run takes a late step for a lost one.
+    pub fn confirms_other(&self, other: &OtherFailure, limit: &RunLimit) -> bool {
+        let is_same = |verdict: Verdict| verdict.signature() == Some(&other.signature);
+        !self.skips_watch || (!limit.is_due() && self.verdict_of(&other.scenario, limit).is_some_and(is_same))
     }
 
     /// Doubles the patience, after it has taken a run that was still at work for a stall.
@@ -203,6 +228,23 @@ impl<'a> Failure<'a> {
         let ended = run::memoizing(drawn.seed, || limit.run(scenario, "a longer run", engine));
         (ended.end != End::Late).then(|| scenario.finish(drawn.seed, ended).verdict)
     }
+}
+
+/// The same run, which ends once its steps have had `limits.liveness` to take effect.
+pub fn without_watch(scenario: &Scenario) -> Scenario {
+    let mut brief = scenario.clone();
+    brief.options.limits.watch = Some(Duration::ZERO);
+    brief
+}
+
+fn named_ids(verdict: &Verdict) -> impl Iterator<Item = &str> {
+    const ID_DIGITS: usize = 7;
+    let numbers = verdict.failure().into_iter().flat_map(|failure| &failure.ids).map(String::as_str);
+    numbers.filter(|number| number.len() >= ID_DIGITS)
+}
+
+fn has_same_ids(one: &Verdict, other: &Verdict) -> bool {
+    named_ids(one).next() == named_ids(other).next()
 }
 
 /// A patience that is shorter than `limits.liveness`.

@@ -48,11 +48,13 @@ pub use explicit::explicit;
 pub use others::OtherFailure;
 pub use size::Size;
 
+use crate::Effort;
 use crate::run_limit::RunLimit;
 use contract::time::Duration;
+use explain::Narration;
 use explain::determinism::differing_detail;
 use failure::{Failure, Repetition};
-use scenario::engine::{Alarm, End};
+use scenario::engine::{Alarm, End, Engine};
 use scenario::file::write::Comments;
 use scenario::run::Keep;
 use scenario::{Blame, DiskNeeds, Drawn, Exit, Finished, Registry, Scenario, Verdict};
@@ -75,6 +77,12 @@ impl Options {
     /// A search with the usual effort.
     pub const fn new(time: Option<Duration>, jobs: usize) -> Options {
         Options { time, jobs, effort: 100 }
+    }
+
+    /// The search that follows a sweep, whose user is waiting for the story.
+    pub fn after_sweep(scenario: &Scenario, time: Duration, jobs: usize) -> Options {
+        let usual = Options::new(Some(time), jobs);
+        if Effort::of(scenario).shrinking.may_stop_early { Options { effort: 0, ..usual } } else { usual }
     }
 }
 
@@ -123,6 +131,8 @@ pub struct Shrunk {
     pub fingerprint: Option<u64>,
     /// The failures with other signatures that the search has met.
     pub others: Vec<OtherFailure>,
+    /// The run of the file, if that has executables.
+    pub(crate) narration: Option<Narration>,
 }
 
 impl Shrunk {
@@ -184,7 +194,8 @@ pub fn shrink_within(
     let original = Original { size: Size::of(scenario, &drawn, &world, &verdict), verdict, run_time };
     drop(world);
     let options = Options { time: options.time.map(|time| time.saturating_sub(run_time)), ..*options };
-    Job { limit, scenario, registry, original: &original, last_alarm: None }.run(&options, on_progress)
+    Job { limit, scenario, registry, original: &original, last_alarm: None, is_hurried: false }
+        .run(&options, on_progress)
 }
 
 /// Like [`shrink_within`], for a run that has just been made. If `limit` is stopped, it ends at once, without a result.
@@ -196,10 +207,13 @@ pub(crate) fn shrink_known(
     options: &Options,
 ) -> Result<Shrunk, Refusal> {
     let scenario = &scenario.with_checkpoints();
-    Job { limit, scenario, registry, original, last_alarm: Some(limit.due_alarm()) }.run(options, &mut |_| {})
+    let is_hurried = options.effort == 0 && scenario.kind.is_application() && original.verdict.exit() == Exit::Violated;
+    Job { limit, scenario, registry, original, last_alarm: Some(limit.due_alarm()), is_hurried }
+        .run(options, &mut |_| {})
 }
 
 /// The run that is to be shrunk.
+#[derive(Clone)]
 pub(crate) struct Original {
     pub verdict: Verdict,
     pub size: Size,
@@ -240,16 +254,37 @@ struct Job<'a> {
     original: &'a Original,
     /// Ends the run of the result, which no time limit does.
     last_alarm: Option<Alarm>,
+    /// Whether the result's violation needs no second watch, because the original has had one.
+    is_hurried: bool,
 }
 
 impl Job<'_> {
     fn run(&self, options: &Options, on_progress: &mut dyn FnMut(Progress)) -> Result<Shrunk, Refusal> {
+        let schedule = Schedule::start(self.limit, options.time, self.scenario, self.original);
+        let may_skip_watch = self.scenario.kind.is_application() && self.original.verdict.exit() == Exit::Violated;
+        match self.search(options, &schedule, may_skip_watch, on_progress) {
+            // A step that is missing at first may only be late, so that the result passes with its watch.
+            Err(Refusal { exit: Exit::NotDeterministic, .. }) if may_skip_watch => {
+                self.search(options, &schedule, false, on_progress)
+            }
+            result => result,
+        }
+    }
+
+    fn search(
+        &self,
+        options: &Options,
+        schedule: &Schedule,
+        may_skip_watch: bool,
+        on_progress: &mut dyn FnMut(Progress),
+    ) -> Result<Shrunk, Refusal> {
         let &Job { scenario, registry, original: Original { verdict, size, .. }, .. } = self;
-        let schedule = Schedule::start(self.limit, options.time, scenario, self.original);
         let unshrunk = self.unshrunk()?;
         let start = unshrunk.scenario.clone();
         let finish_unshrunk = || self.finish(&schedule.checks, unshrunk.clone(), &verdict.fired_faults(), &[], None);
-        let Some(repetition) = Repetition::of(&start, registry, verdict, &schedule.search.due_alarm()) else {
+        let alarm = schedule.search.due_alarm();
+        let brief = may_skip_watch.then(|| Repetition::without_watch(&start, registry, verdict, &alarm)).flatten();
+        let Some(repetition) = brief.or_else(|| Repetition::of(&start, registry, verdict, &alarm)) else {
             if schedule.search.is_due() {
                 return finish_unshrunk();
             }
@@ -261,7 +296,7 @@ impl Job<'_> {
             );
             return Err(Refusal { exit: Exit::NotDeterministic, why });
         };
-        let (failure, failing) = Failure::new(scenario, &start, registry, &schedule, verdict, repetition);
+        let (failure, failing) = Failure::new(scenario, &start, registry, schedule, verdict, repetition);
         let is_stall = failure.is_stall();
         // The idle tail of a stall costs a reader nothing.
         let before = Size { events: if is_stall { failing.events } else { size.events }, ..*size };
@@ -271,6 +306,8 @@ impl Job<'_> {
         let minimal = search.run() && !search.trials.has_given_up && !schedule.search.was_exceeded();
         let patience = search.trials.failure.patience;
         let may_be_unconfirmed = patience.is_some() && schedule.checks.is_due();
+        let mut others = search.trials.others.into_list();
+        others.retain(|other| search.trials.failure.confirms_other(other, &schedule.search));
         let found = Shrunk {
             scenario: search.current,
             before,
@@ -279,7 +316,7 @@ impl Job<'_> {
             minimal: minimal && !may_be_unconfirmed,
             stall: is_stall.then(|| comment::stall(scenario, search.is_stuck)),
             steps: StepCounts { before: steps_before, after: search.failing.steps.len() as u64 },
-            others: search.trials.others.into_list(),
+            others,
             ..unshrunk.clone()
         };
         match self.finish(&schedule.checks, found, &search.failing.fired, &search.failing.steps, patience) {
@@ -316,6 +353,7 @@ impl Job<'_> {
             disk: None,
             fingerprint: None,
             others: Vec::new(),
+            narration: None,
         })
     }
 
@@ -351,19 +389,19 @@ impl Job<'_> {
         let read =
             |text: &str| Scenario::parse(&origin.path, text, registry).map_err(|errors| lost(errors.render(false)));
         let seed = shrunk.scenario.seed.unwrap_or(shrunk.seed);
-        let run = |scenario: &Scenario, alarm: Option<Alarm>| -> Result<_, Refusal> {
-            // The comments say when each crash came, so they need the events.
-            let drawn = scenario.draw(seed, Keep::ALL.trace, false).map_err(|error| lost(error.to_string()))?;
-            let mut engine = scenario.checked_engine(registry, &drawn);
-            engine.alarm = alarm;
-            engine.world_mut().keep_details();
-            let ended = scenario::run::conclude(engine).ended();
-            Ok((ended.end != End::Late).then(|| (scenario.finish(seed, ended), drawn)))
-        };
         shrunk.scenario.expect.reached = reached::choose(limit, origin, &shrunk.scenario, registry, seed, patience);
-        // The file has no checkpoints yet, so its run starts every program.
-        let file = read(&shrunk.scenario.shrunk_text(&Comments::default(), &[]))?.with_checkpoints();
-        let (mut last, drawn) = run(&file, self.last_alarm.clone())?.ok_or_else(interrupted)?;
+        // The file has no checkpoints yet, so its run starts every program. Only a diagnosis of its disk would use new ones.
+        let file = read(&shrunk.scenario.shrunk_text(&Comments::default(), &[]))?;
+        let is_application = file.kind.is_application();
+        let file = if is_application && !file.cuts_power() { file } else { file.with_checkpoints() };
+        // The comments say when each crash came, so they need the events.
+        let draw = |it: &Scenario| it.draw(seed, Keep::ALL.trace, false).map_err(|error| lost(error.to_string()));
+        let drawn = draw(&file)?;
+        let known = self.is_hurried.then_some(&*shrunk.signature);
+        let (end, narration) =
+            run_file(&file, registry, &drawn, self.last_alarm.clone(), known).ok_or_else(interrupted)?;
+        let healed = end.healed().map(kernel::World::fingerprint);
+        let mut last = file.finish(seed, end.ended());
         if last.verdict.signature() != Some(&shrunk.signature) {
             return Err(lost(format!("it ends with {:?}", last.verdict.signature())));
         }
@@ -372,15 +410,57 @@ impl Job<'_> {
         limit.diagnose_disk(&file, registry, &mut last.verdict, last.world.used_weaknesses());
         (shrunk.disk, shrunk.fingerprint) = (last.verdict.disk.clone(), last.verdict.fingerprint);
         shrunk.text = comment::text(&shrunk, &last, taken);
-        if let Some((again, _)) = run(&shrunk.scenario, Some(limit.due_alarm()))? {
-            if again.verdict.fingerprint != shrunk.fingerprint {
+        // The watch is most of what a small run of an application costs, so its second run has none.
+        let has_cut_watch = is_application && healed.is_some();
+        let second = if has_cut_watch { failure::without_watch(&shrunk.scenario) } else { shrunk.scenario.clone() };
+        let again = (!limit.is_due()).then(|| run_again(&second, registry, &draw(&second).ok()?, limit)).flatten();
+        if let Some(again) = again {
+            let healed_again = again.healed().map(kernel::World::fingerprint);
+            let again = second.finish(seed, again.ended());
+            let is_same =
+                if has_cut_watch { healed == healed_again } else { again.verdict.fingerprint == shrunk.fingerprint };
+            if !is_same {
                 return Err(lost(format!("another run of it ends with {:?}", again.verdict.signature())));
+            } else if !has_cut_watch {
+                compare_details(last, again)?;
             }
-            compare_details(last, again)?;
         }
+        shrunk.narration = narration;
         shrunk.scenario = read(&shrunk.text)?;
         Ok(shrunk)
     }
+}
+
+/// Runs a shrunk file, unless the alarm ends that. Executables are narrated, so that their story needs no further run.
+fn run_file(
+    file: &Scenario,
+    registry: &Registry,
+    drawn: &Drawn,
+    alarm: Option<Alarm>,
+    known_violation: Option<&str>,
+) -> Option<(Engine, Option<Narration>)> {
+    let prepare = |engine: &mut Engine| {
+        engine.alarm = alarm;
+        if let Some(signature) = known_violation {
+            engine.expect_violation(signature);
+        }
+        engine.world_mut().keep_details();
+    };
+    let (end, narration) = if file.kind.has_executables() {
+        Narration::run(file, registry, drawn, prepare)
+    } else {
+        let mut engine = file.checked_engine(registry, drawn);
+        prepare(&mut engine);
+        (scenario::run::conclude(engine), None)
+    };
+    (end.end() != Some(&End::Late)).then_some((end, narration))
+}
+
+fn run_again(scenario: &Scenario, registry: &Registry, drawn: &Drawn, limit: &RunLimit) -> Option<Engine> {
+    let mut engine = scenario.checked_engine(registry, drawn);
+    engine.alarm = Some(limit.due_alarm());
+    engine.world_mut().keep_details();
+    Some(scenario::run::conclude(engine)).filter(|end| end.end() != Some(&End::Late))
 }
 
 fn compare_details(mut first: Finished, mut second: Finished) -> Result<(), Refusal> {

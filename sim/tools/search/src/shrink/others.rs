@@ -13,7 +13,7 @@ const KEPT_MAX: usize = 8;
 pub struct OtherFailure {
     /// Its signature.
     pub signature: String,
-    scenario: Scenario,
+    pub(super) scenario: Scenario,
     events: u64,
 }
 

@@ -188,8 +188,14 @@ impl<'a> Search<'a> {
     /// Reduces the failing run itself. This always gives a result, however little time there is.
     fn first_result(&mut self, start: &Snapshot) -> Snapshot {
         self.extends_trail = self.trials.failure.is_stall();
-        if Effort::of(&self.current).shrinking.starts_boldly {
+        let shrinking = &Effort::of(&self.current).shrinking;
+        if shrinking.starts_boldly {
             self.reduce_boldly();
+            if shrinking.may_stop_early && self.effort == 0 && !self.extends_trail && self.occurrences() <= 1 {
+                self.reduce(&dimension::STEPS);
+                return self.snapshot(false);
+            }
+            self.reduce_noise();
         }
         // Faults that came after the failure must not take over when its own are removed.
         self.restrict(|fault| !fault.scripted, |_| false);
@@ -216,14 +222,21 @@ impl<'a> Search<'a> {
     fn reduce_boldly(&mut self) {
         self.reported_step("timeline", events, Search::cut_after_culprit);
         self.restrict(|fault| !fault.scripted, |_| false);
-        if self.failing.injections.iter().filter(|it| !it.decision.message).count() > 1 {
+        if self.occurrences() > 1 {
             self.reduce(&dimension::OCCURRENCES);
         }
         self.reported_step("script", unscripted, script::script);
         self.reduce(&dimension::EXTRA_STEPS);
         self.reported_step("steps", |search| search.failing.steps.len(), Search::keep_culprit);
         while self.reduce_in_chunks(&dimension::STEPS, (dimension::STEPS.count)(&self.current) / COARSE_PARTS) {}
-        // Single steps take many runs, and a story shows the preemptions only once few are left.
+    }
+
+    fn occurrences(&self) -> usize {
+        self.failing.injections.iter().filter(|it| !it.decision.message).count()
+    }
+
+    /// Single steps take many runs, and a story shows the preemptions only once few are left.
+    fn reduce_noise(&mut self) {
         self.reduce(&dimension::FAULTS);
         self.simplify_threads();
         self.reduce(&dimension::CONDITIONS);

@@ -7,9 +7,11 @@ use crate::run_limit::RunLimit;
 use contract::Time;
 use contract::time::Duration;
 use kernel::{Cut, Decision, FaultKind, Step};
+use scenario::engine::Alarm;
 use scenario::{Scenario, parallel};
 use std::collections::BTreeSet;
 use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
 use xxhash_rust::xxh3::xxh3_64;
 
 /// A candidate counts as stuck after the time of this many runs, which leaves room for its controls.
@@ -155,14 +157,15 @@ impl<'a> Trials<'a> {
         candidates: &mut (dyn Iterator<Item = Scenario> + Send),
         hash: &(dyn Fn(&Scenario) -> Option<u64> + Sync),
     ) -> Option<Found> {
-        let mut attempts = Vec::new();
+        let (mut attempts, is_decided) = (Vec::new(), Arc::<AtomicBool>::default());
         parallel::in_order(
             jobs,
             candidates.enumerate(),
-            |(index, candidate)| self.attempt(index, hash(&candidate), candidate, events_max),
+            |(index, candidate)| self.attempt(index, hash(&candidate), candidate, events_max, &is_decided),
             |attempt| {
                 let goes_on = matches!(attempt, Attempt::Skipped | Attempt::GivenUp | Attempt::Passed { .. });
                 attempts.push(attempt);
+                is_decided.store(!goes_on, Relaxed);
                 goes_on
             },
         );
@@ -191,14 +194,26 @@ impl<'a> Trials<'a> {
         None
     }
 
-    fn attempt(&self, index: usize, hash: Option<u64>, candidate: Scenario, events_max: u64) -> Attempt {
-        if self.is_stopped || self.limit.is_due() {
+    /// The run ends once the search `is_decided`, because nobody looks at its result then.
+    fn attempt(
+        &self,
+        index: usize,
+        hash: Option<u64>,
+        candidate: Scenario,
+        events_max: u64,
+        is_decided: &Arc<AtomicBool>,
+    ) -> Attempt {
+        if self.is_stopped || is_decided.load(Relaxed) || self.limit.is_due() {
             return Attempt::Stopped;
         }
         if hash.is_some_and(|hash| self.passed.contains(&hash)) || !self.failure.envelope.allows(&candidate) {
             return Attempt::Skipped;
         }
-        let test = |alarm| self.failure.test(&candidate, events_max.min(self.events_max), alarm);
+        let test = |limit: Option<Alarm>| {
+            let is_decided = Arc::clone(is_decided);
+            let alarm = move |runs| is_decided.load(Relaxed) || limit.as_ref().is_some_and(|limit| limit(runs));
+            self.failure.test(&candidate, events_max.min(self.events_max), Some(Arc::new(alarm)))
+        };
         let Outcome { failing, other, spent: events, is_late } =
             self.limit.watch(&candidate, RUNS_A_CANDIDATE, "a smaller version", test);
         let failing = failing.filter(|failing| failing.steps.len() <= self.steps_max);

@@ -11,6 +11,12 @@ const START_OVER: &str = "leave out --resume to start over, or name another fold
 pub(crate) enum Error {
     #[error("{path}: {error}")]
     Plan { path: String, error: PlanError },
+    #[error("{0}")]
+    Broken(String),
+    #[error("this machine cannot run {path}\n  {why}")]
+    Impossible { path: String, why: String },
+    #[error("{0}")]
+    WriteStory(String),
     #[error("cannot read {0}")]
     Input(#[from] input::Error),
     #[error("{path}:{line}: expected `FILE FACT SEEN/RUNS`; delete the line")]
@@ -58,7 +64,10 @@ pub enum Stopped {
     /// The stored results belong to other inputs, so the sweep must start over.
     #[error("{0}")]
     Outdated(String),
-    /// A plan, a file or the queue has failed.
+    /// The scenario does not get its application to work.
+    #[error("{0}")]
+    Broken(String),
+    /// A plan, a file, the machine or the queue has failed.
     #[error("{0}")]
     Failed(String),
 }
@@ -67,6 +76,7 @@ impl From<Error> for Stopped {
     fn from(error: Error) -> Stopped {
         match error {
             Error::OtherInputs { .. } | Error::ChangedInput { .. } => Stopped::Outdated(error.into()),
+            Error::Broken(why) => Stopped::Broken(why),
             _ => Stopped::Failed(error.into()),
         }
     }

@@ -7,8 +7,9 @@ use super::record::{Diagnosis, FORMAT, Record};
 use super::stored::{State, Stored};
 use super::tally::Tally;
 use crate::Effort;
+use kernel::FaultKind;
 use scenario::token::Token;
-use scenario::{Blame, DiskNeeds, Registry, Scenario, Verdict};
+use scenario::{Blame, DiskNeeds, FindingKind, Registry, Scenario, Verdict};
 use std::collections::BTreeSet;
 use std::fs::OpenOptions;
 use std::io::{self, Write};
@@ -113,6 +114,13 @@ impl<'a> FirstFailure<'a> {
     /// Whether the failure is reproducible. Otherwise it cannot be shrunk, explained or recorded.
     pub fn repeats(&self) -> bool {
         self.verdict.is_reproducible()
+    }
+
+    /// Whether a diagnosis of its disk is worth its runs to somebody who has not asked for one. That is so if only power
+    /// losses have ended its processes, or if a store has lost what it had confirmed.
+    pub(super) fn suggests_disk(&self) -> bool {
+        let is_store_loss = self.verdict.failure().is_some_and(|it| it.kind == FindingKind::StoreLoss);
+        is_store_loss || !self.verdict.fired_faults().contains(&FaultKind::ProcessCrash)
     }
 
     /// Counts a diagnosis that was made after the verdict.

@@ -2,7 +2,7 @@
 //!
 //! | step | runs | ends early at |
 //! |---|---|---|
-//! | [`Inquiry::tell`] writes the story and the logs of the original run | one, for executables | Ctrl-C |
+//! | [`Inquiry::tell`] writes the story and the logs of the original run | one, unless the sweep has kept its [`Narration`] | Ctrl-C |
 //! | [`Inquiry::refine`] shrinks the run, diagnoses its disk, and writes the story of the result | many | also `--shrink-time` |
 
 #![allow(clippy::disallowed_types, clippy::disallowed_methods, reason = "it writes files, and has a time limit")]
@@ -14,7 +14,7 @@ use super::record::{Diagnosis, Record};
 use crate::Effort;
 use crate::run_limit::RunLimit;
 use crate::shrink::{self, Options, Original, Shrunk, Size};
-use explain::{Report, Story, Tracee, page, story};
+use explain::{Narration, Report, Story, Tracee, page, story};
 use kernel::UsedWeaknesses;
 use scenario::run::Keep;
 use scenario::units::counted;
@@ -25,6 +25,14 @@ use std::{fs, io};
 
 /// Repeats the run of a file or a token in another process.
 pub type Tracer<'t> = &'t dyn Fn(String) -> Option<Tracee>;
+
+/// What is known of a failure whose story was written during its sweep.
+#[derive(Clone)]
+pub struct Told {
+    original: Original,
+    used: Option<UsedWeaknesses>,
+    story: Vec<String>,
+}
 
 /// The work on one failure.
 pub struct Inquiry<'a> {
@@ -43,6 +51,8 @@ pub struct Inquiry<'a> {
     /// The text of the smallest scenario, or why there is none.
     minimal: Option<Result<String, String>>,
     story: Vec<String>,
+    /// The run whose story comes next, if that has been made already.
+    narration: Option<Narration>,
     is_finished: bool,
 }
 
@@ -74,8 +84,24 @@ impl<'a> Inquiry<'a> {
             diagnosis: kept.or(sampled),
             minimal,
             story: Vec::new(),
+            narration: None,
             is_finished,
         }
+    }
+
+    /// Goes on from one of these stories, if it is about this run.
+    #[must_use]
+    pub fn after(self, told: &[Told]) -> Inquiry<'a> {
+        let is_own = |it: &&Told| it.original.verdict.token() == self.first.verdict.token();
+        let Some(Told { original, used, story }) = told.iter().find(is_own).cloned() else { return self };
+        Inquiry { original: Some(original), used, story, ..self }
+    }
+
+    /// Like [`Inquiry::tell`], without a run.
+    pub(super) fn tell_narration(mut self, narration: Narration) -> Result<Option<Told>, String> {
+        self.narration = Some(narration);
+        let is_told = self.tell(false, &|_| None)?;
+        Ok(self.original.filter(|_| is_told).map(|original| Told { original, used: self.used, story: self.story }))
     }
 
     /// The failure's folder, if it gets one.
@@ -87,7 +113,7 @@ impl<'a> Inquiry<'a> {
     ///
     /// Checkpoints speed [`Inquiry::refine`] up, but hold processes until then.
     pub fn tell(&mut self, keeps_checkpoints: bool, tracer: Tracer<'_>) -> Result<bool, String> {
-        if self.folder.is_none() || self.is_finished || self.limit.is_due() {
+        if self.folder.is_none() || self.is_finished || self.original.is_some() || self.limit.is_due() {
             return Ok(false);
         }
         let (first, limit) = (self.first, self.limit);
@@ -108,7 +134,8 @@ impl<'a> Inquiry<'a> {
     ///
     /// Once the time is up, it only checks the shrunk file and tells its story.
     pub fn refine(&mut self, options: &Options, tracer: Tracer<'_>) -> Result<(), String> {
-        if self.is_finished || (self.folder.is_none() && self.diagnosis.is_some() && !self.will_shrink(options)) {
+        let is_unasked = self.folder.is_none() && !self.will_shrink(options);
+        if self.is_finished || (is_unasked && (self.diagnosis.is_some() || !self.first.suggests_disk())) {
             return Ok(());
         }
         let timed =
@@ -152,7 +179,8 @@ impl<'a> Inquiry<'a> {
                 .map_err(|refusal| refusal.why),
         };
         self.minimal = Some(shrunk.as_ref().map(|it| it.text.clone()).map_err(|why| format!("not shrunk: {why}")));
-        let shrunk = shrunk.ok()?;
+        let mut shrunk = shrunk.ok()?;
+        self.narration = shrunk.narration.take();
         self.diagnosis = Some(Diagnosis::new(shrunk.fingerprint, shrunk.disk.clone()));
         Some(shrunk)
     }
@@ -196,9 +224,11 @@ impl<'a> Inquiry<'a> {
     ) -> io::Result<bool> {
         let (registry, began) = (self.registry, Instant::now());
         let drawn = scenario.draw(seed, Keep::ALL.trace, true).map_err(|error| io::Error::other(error.to_string()))?;
-        let Some(mut report) = Report::before_alarm(scenario, registry, &drawn, self.limit.due_alarm()) else {
-            return Ok(false);
+        let report = match self.narration.take() {
+            Some(narration) => Some(Report::of_narration(narration, scenario, registry, &drawn)),
+            None => Report::before_alarm(scenario, registry, &drawn, self.limit.due_alarm()),
         };
+        let Some(mut report) = report else { return Ok(false) };
         let (run_time, mut ended) = (began.elapsed(), report.ended(scenario, registry, &drawn));
         nodes::write(draft, scenario, &mut ended)?;
         if self.original.is_none() {

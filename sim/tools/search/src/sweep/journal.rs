@@ -16,6 +16,7 @@
 use super::Options;
 use super::error::Error;
 use super::first_failure::{FAILURES_MAX, FirstFailure};
+use super::inquiry::Told;
 use super::stored::{State, Stored};
 use contract::time::nanos;
 use scenario::verdict::hex;
@@ -110,6 +111,8 @@ pub struct Journal {
     /// The signatures that have a folder.
     seen: BTreeSet<String>,
     pub(super) stored: Vec<Stored>,
+    /// The stories that were written before the verdict.
+    pub(super) told: Vec<Told>,
 }
 
 impl Journal {
@@ -145,14 +148,14 @@ impl Journal {
             }
             _ => None,
         };
-        let (folder, header, is_resumed) = (folder.to_owned(), Some(header), resumed.is_some());
-        Ok(Journal { folder, header, is_resumed, past, results: None, seen: BTreeSet::new(), stored: Vec::new() })
+        let (header, is_resumed) = (Some(header), resumed.is_some());
+        Ok(Journal { header, is_resumed, past, ..Journal::of_failures(folder) })
     }
 
     /// Like [`Journal::open`], for a folder that keeps only failures.
     pub fn of_failures(folder: &Path) -> Journal {
         let (folder, seen, stored) = (folder.to_owned(), BTreeSet::new(), Vec::new());
-        Journal { folder, header: None, is_resumed: false, past: None, results: None, seen, stored }
+        Journal { folder, header: None, is_resumed: false, past: None, results: None, seen, stored, told: Vec::new() }
     }
 
     /// The options that decide the sweep's runs, unless it keeps only failures.
@@ -168,6 +171,16 @@ impl Journal {
     /// The failures of earlier sweeps that this one has retried.
     pub fn stored(&self) -> &[Stored] {
         &self.stored
+    }
+
+    /// The stories that were written before the verdict.
+    pub fn told(&self) -> &[Told] {
+        &self.told
+    }
+
+    /// Whether no earlier sweep has left anything in the folder.
+    pub(super) fn is_new(&self) -> bool {
+        !self.folder.join(HEADER).exists() && super::folder::failures(&self.folder).is_empty()
     }
 
     /// Makes room for new results. Call it after all old ones are read.

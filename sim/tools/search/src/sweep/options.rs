@@ -89,6 +89,9 @@ pub struct Options {
     /// The queue, once connected.
     #[arg(skip)]
     pub posting: Option<Posting>,
+    /// Whether to refuse an application that does not work even without faults.
+    #[arg(skip)]
+    pub rehearses: bool,
     /// Set to end the sweep early.
     #[arg(skip)]
     pub interrupted: Arc<AtomicBool>,

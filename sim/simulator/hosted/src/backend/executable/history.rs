@@ -15,6 +15,7 @@ use std::collections::BTreeMap;
 use std::io;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};
+use xxhash_rust::xxh3::xxh3_64;
 
 /// A history that has this many bytes of steps is replaced by an empty one.
 const STEP_BYTES_MAX: usize = 256 << 20;
@@ -27,6 +28,8 @@ const CHECKPOINT_BYTES_MAX: usize = 1 << 30;
 const SPACING: Duration = Duration::from_millis(50);
 /// Where one run has departed, the next is likely to. So that node gets a checkpoint if it took this long to reach.
 const SPACING_AT_DEPARTURE: Duration = Duration::from_millis(5);
+/// Starts read the same large files, so writes of this size are kept once.
+const COMMON_BYTES_MIN: usize = 512;
 
 type NodeId = usize;
 const ROOT: NodeId = 0;
@@ -37,12 +40,17 @@ pub(super) struct Histories(Mutex<Option<Arc<History>>>);
 
 struct History {
     root: Arc<Checkpoint>,
+    /// Most starts never come again. So they get a checkpoint only where a second run has needed one.
+    is_for_starts: bool,
     tree: Mutex<Tree>,
 }
 
+#[derive(Default)]
 struct Tree {
     nodes: Vec<Node>,
     bytes: usize,
+    /// The data of large writes, by its hash.
+    written: BTreeMap<u64, Arc<[u8]>>,
     checkpoints: BTreeMap<NodeId, Kept>,
     /// Counts the checkpoints that were made.
     clock: usize,
@@ -92,7 +100,7 @@ pub(super) struct Cursor {
 
 impl Histories {
     /// The place of an empty address space.
-    pub fn start(&self) -> io::Result<Cursor> {
+    pub fn start(&self, is_for_starts: bool) -> io::Result<Cursor> {
         let mut current = lock(&self.0);
         if let Some(full) = current.take_if(|history| lock(&history.tree).bytes >= STEP_BYTES_MAX) {
             // Running programs may keep its steps for a while.
@@ -100,7 +108,7 @@ impl Histories {
         }
         let history = match &*current {
             Some(history) => Arc::clone(history),
-            None => Arc::clone(current.insert(Arc::new(History::new()?))),
+            None => Arc::clone(current.insert(Arc::new(History::new(is_for_starts)?))),
         };
         let context = history.root.context.clone();
         Ok(Cursor { history, node: ROOT, context, path_bytes: 0, worked: Duration::ZERO })
@@ -108,11 +116,12 @@ impl Histories {
 }
 
 impl History {
-    fn new() -> io::Result<History> {
+    fn new(is_for_starts: bool) -> io::Result<History> {
         let child = Child::spawn()?;
         Ok(History {
             root: Arc::new(Checkpoint { context: child.context(), child: Mutex::new(child) }),
-            tree: Mutex::new(Tree { nodes: vec![Node::default()], bytes: 0, checkpoints: BTreeMap::new(), clock: 0 }),
+            is_for_starts,
+            tree: Mutex::new(Tree { nodes: vec![Node::default()], ..Tree::default() }),
         })
     }
 
@@ -152,6 +161,20 @@ impl Tree {
         self.bytes < STEP_BYTES_MAX && !self.checkpoints.contains_key(&node)
     }
 
+    /// Lets a write use the data of an equal one. Returns the bytes that this saves.
+    fn share_data(&mut self, step: &mut Step) -> usize {
+        let Step::Write { bytes, .. } = step else { return 0 };
+        if bytes.len() < COMMON_BYTES_MIN {
+            return 0;
+        }
+        let known = self.written.entry(xxh3_64(bytes)).or_insert_with(|| Arc::clone(bytes));
+        if Arc::ptr_eq(known, bytes) || known != bytes {
+            return 0;
+        }
+        *bytes = Arc::clone(known);
+        bytes.len()
+    }
+
     /// Returns the checkpoints that have made room.
     fn insert(&mut self, node: NodeId, checkpoint: Arc<Checkpoint>, bytes: usize) -> Vec<Kept> {
         let mut evicted = Vec::new();
@@ -170,6 +193,10 @@ impl Tree {
 impl Cursor {
     pub fn context(&self) -> &Context {
         &self.context
+    }
+
+    pub fn is_for_starts(&self) -> bool {
+        self.history.is_for_starts
     }
 
     /// Moves on by the first step from here for which `answer` returns something. `child` moves along.
@@ -208,7 +235,10 @@ impl Cursor {
         self.node = node;
         if let Some(child) = child {
             self.worked += began.elapsed();
-            self.keep_checkpoint_after(SPACING, child);
+            // The paths of a parent and its fork part here, or those of two runs.
+            if !self.is_for_starts() || lock(&self.history.tree).nodes[node].children.len() > 1 {
+                self.keep_checkpoint_after(SPACING, child);
+            }
         }
     }
 
@@ -233,17 +263,20 @@ impl Cursor {
     }
 
     /// Moves on by a new step, which `child` has just taken.
-    pub fn append(&mut self, child: &mut Child, step: Step) {
+    pub fn append(&mut self, child: &mut Child, mut step: Step) {
         step.repeat(&mut self.context, None);
         self.path_bytes += step.bytes();
         let mut tree = lock(&self.history.tree);
-        tree.bytes += size_of::<Node>() + step.bytes();
+        let saved = tree.share_data(&mut step);
+        tree.bytes += size_of::<Node>() + step.bytes() - saved;
         let node = tree.nodes.len();
         tree.nodes.push(Node { edge: Some((self.node, Arc::new(step))), ..Node::default() });
         tree.nodes[self.node].children.push(node);
         drop(tree);
         self.node = node;
-        self.keep_checkpoint_after(SPACING, child);
+        if !self.is_for_starts() {
+            self.keep_checkpoint_after(SPACING, child);
+        }
     }
 
     /// Repeats a read of memory that a child has answered at this place. Returns the number of bytes.
@@ -278,7 +311,7 @@ mod tests {
 
     #[test]
     fn checkpoints_are_bounded_and_one_that_is_used_outlasts_the_others() {
-        let mut cursor = Histories::default().start().unwrap();
+        let mut cursor = Histories::default().start(false).unwrap();
         let mut child = cursor.restore();
         let history = Arc::clone(&cursor.history);
         for _ in 0..CHECKPOINTS_MAX + 2 {
@@ -294,17 +327,27 @@ mod tests {
     }
 
     #[test]
+    fn equal_data_is_kept_once() {
+        let mut cursor = Histories::default().start(true).unwrap();
+        let mut child = cursor.restore();
+        for _ in 0..8 {
+            cursor.append(&mut child, write_of(1 << 20));
+        }
+        assert_eq!(lock(&cursor.history.tree).bytes >> 20, 1);
+    }
+
+    #[test]
     fn a_long_path_ends_and_a_full_history_is_replaced() {
         let histories = Histories::default();
-        let first = histories.start().unwrap();
+        let first = histories.start(false).unwrap();
         let mut child = first.clone().restore();
-        for _ in 0..STEP_BYTES_MAX / PATH_BYTES_MAX {
-            let mut cursor = histories.start().unwrap();
+        for nth in 0..STEP_BYTES_MAX / PATH_BYTES_MAX {
+            let mut cursor = histories.start(false).unwrap();
             assert!(Arc::ptr_eq(&cursor.history, &first.history) && cursor.has_room(PATH_BYTES_MAX));
-            cursor.append(&mut child, write_of(PATH_BYTES_MAX));
+            cursor.append(&mut child, write_of(PATH_BYTES_MAX + nth));
             assert!(!cursor.has_room(1));
         }
         assert!(!first.has_room(1));
-        assert!(histories.start().unwrap().has_room(1));
+        assert!(histories.start(false).unwrap().has_room(1));
     }
 }

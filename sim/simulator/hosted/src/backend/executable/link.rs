@@ -37,9 +37,10 @@ struct Running {
 
 impl Link {
     /// An empty address space, and the registers with which it starts.
-    pub fn spawn(checkpoints: &Checkpoints) -> io::Result<(Link, Context)> {
-        if let Some(histories) = checkpoint_store::<Histories>(checkpoints) {
-            let cursor = histories.start()?;
+    pub fn spawn(checkpoints: &Checkpoints, is_shared_start: bool) -> io::Result<(Link, Context)> {
+        let is_wanted = is_shared_start || !checkpoints.is_for_starts;
+        if is_wanted && let Some(histories) = checkpoint_store::<Histories>(checkpoints) {
+            let cursor = histories.start(checkpoints.is_for_starts)?;
             let context = cursor.context().clone();
             return Ok((Link::new(None, Some(cursor)), context));
         }
@@ -63,6 +64,14 @@ impl Link {
     /// From now on the child depends on more than its orders, or a copy of it would differ from it.
     pub fn leave_history(&mut self) {
         self.state().leave_history();
+    }
+
+    /// Learns that the node's shared start is over.
+    pub fn end_start(&mut self) {
+        let mut state = self.state();
+        if state.cursor.as_ref().is_some_and(Cursor::is_for_starts) {
+            state.leave_history();
+        }
     }
 
     /// Has the child make these real system calls. Returns the first error, or else the last result.

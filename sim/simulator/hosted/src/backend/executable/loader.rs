@@ -82,7 +82,7 @@ fn open(os: &mut Os, path: &str) -> Result<Image, Stop> {
 }
 
 fn load_elf(os: &mut Os, image: &Image, elf: &Elf, command: &mut Command) -> Result<Loaded, Stop> {
-    let (mut space, mut context) = Space::new(os.setup.checkpoints());
+    let (mut space, mut context) = Space::new(os.setup.checkpoints(), os.is_in_shared_start());
     let base = map(&mut space, image, elf, PROGRAM)?;
     let mut entry = base + elf.entry;
     let mut linker_base = 0;

@@ -38,6 +38,8 @@ pub(crate) struct Node {
     pub(super) spaces: BTreeMap<usize, Space>,
     pub(super) segments: Segments,
     has_started: bool,
+    /// Whether its address spaces have yet to learn that a shared start is over.
+    is_sharing: bool,
     /// How many threads had ended at the last clean-up.
     pub(super) ended: Option<u64>,
     ticks: u32,
@@ -101,6 +103,7 @@ impl Node {
     pub fn new(mut os: Os) -> Node {
         os.threads.spawn(None, os.process().id);
         Node {
+            is_sharing: os.is_in_shared_start(),
             os,
             threads: BTreeMap::new(),
             spaces: BTreeMap::new(),
@@ -200,6 +203,10 @@ impl Node {
 
     /// Attempts the thread's call, enters a handler, or runs it to its next event. Returns whether it keeps its turn.
     fn advance(&mut self, thread: &mut Thread) -> bool {
+        if self.is_sharing && !self.os.is_in_shared_start() {
+            self.is_sharing = false;
+            self.spaces.values_mut().for_each(|space| space.link.end_start());
+        }
         if let Some(call) = thread.call.take() {
             let _caller = self.caller(thread);
             return self.attempt(thread, call);

@@ -71,9 +71,9 @@ pub(super) struct Space {
 
 impl Space {
     /// An empty one, and the registers with which it starts.
-    pub fn new(checkpoints: &Checkpoints) -> (Space, Context) {
+    pub fn new(checkpoints: &Checkpoints, is_shared_start: bool) -> (Space, Context) {
         check_machine();
-        let (link, context) = Link::spawn(checkpoints).or_report_shortage(NO_CHILD);
+        let (link, context) = Link::spawn(checkpoints, is_shared_start).or_report_shortage(NO_CHILD);
         let space = Space {
             link,
             layout: Layout::default(),

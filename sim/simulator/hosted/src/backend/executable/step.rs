@@ -7,6 +7,7 @@ use crate::abi::Errno;
 use crate::abi::remote::RemoteMemory;
 use crate::linux::busy_wait::BusyWaits;
 use libc::{REG_RIP, REG_RSP};
+use std::sync::Arc;
 
 pub(super) enum Step {
     Calls {
@@ -16,7 +17,7 @@ pub(super) enum Step {
     /// `count` of the bytes were stored.
     Write {
         to: usize,
-        bytes: Box<[u8]>,
+        bytes: Arc<[u8]>,
         count: usize,
     },
     Run {

@@ -74,16 +74,26 @@ impl Write for Stream<'_> {
 
 #[track_caller]
 fn counted<const TEST: usize>(project: &Project, exit: Exit, line: &str) -> Timeline {
-    let make = || Box::new(Counter::<TEST>::default()) as Box<dyn DynOracle>;
+    judged_by(|| Box::new(Counter::<TEST>::default()), &RUNS[TEST], project, exit, line)
+}
+
+#[track_caller]
+fn judged_by(
+    make: fn() -> Box<dyn DynOracle>,
+    runs: &AtomicUsize,
+    project: &Project,
+    exit: Exit,
+    line: &str,
+) -> Timeline {
     let counter = OracleKind { name: "counter_of_runs", about: "", invariants: &[], make };
     let registry = Registry::of(vec![hosted::executable()], [counter]);
     let line = format!("stormproof {line}").replace('@', project.0.path().to_str().unwrap());
-    RUNS[TEST].store(0, Relaxed);
+    runs.store(0, Relaxed);
     let timeline = RefCell::new(Timeline { text: String::new(), runs_at: Vec::new(), runs: 0 });
-    let (mut out, mut err) = (Stream(&timeline, &RUNS[TEST]), Stream(&timeline, &RUNS[TEST]));
+    let (mut out, mut err) = (Stream(&timeline, runs), Stream(&timeline, runs));
     let mut console = Console { out: &mut out, err: &mut err, colour: false, live: false };
     let found = runner::cli::execute(&registry, None, line.split(' ').map(Into::into), &mut console);
-    let timeline = Timeline { runs: RUNS[TEST].load(Relaxed), ..timeline.into_inner() };
+    let timeline = Timeline { runs: runs.load(Relaxed), ..timeline.into_inner() };
     assert_eq!(found, exit, "{}", timeline.text);
     timeline
 }
@@ -120,13 +130,13 @@ fn failing_run(project: &Project) -> String {
 }
 
 #[test]
-fn the_story_takes_one_run_after_the_verdict_and_the_disk_is_diagnosed_once_after_both() {
+fn the_story_takes_no_run_of_its_own_and_the_disk_is_diagnosed_once_after_both() {
     let project = fragile("power_loss", 4);
     let swept = counted::<0>(&project, Exit::Panicked, &format!("{SWEEP} --out @/out --shrink-time 0"));
     let seeds = fs::read_to_string(project.0.path().join("out/results.jsonl")).unwrap().lines().count();
     let verdict = swept.runs_before("PANICKED");
-    assert!(verdict == seeds && swept.runs_before("wrote the story") == verdict + 1, "{swept:?}");
-    assert!(swept.runs_before(NEEDS) > verdict + 1);
+    assert!(verdict == seeds && swept.runs_before("wrote the story") == verdict, "{swept:?}");
+    assert!(swept.runs_before(NEEDS) > verdict);
     let folder = failure(&project);
     let facts = fs::read_to_string(folder.join("facts.txt")).unwrap();
     assert!(facts.contains(NEEDS) && facts.contains("is killed by power_loss"), "{facts}");
@@ -135,6 +145,42 @@ fn the_story_takes_one_run_after_the_verdict_and_the_disk_is_diagnosed_once_afte
     assert_eq!((replayed.runs_before(NEEDS), replayed.runs), (1, 1));
     let run = counted::<0>(&project, Exit::Panicked, &format!("run {}", failing_run(&project)));
     assert!(run.runs_before("PANICKED") == 1 && run.runs_before(NEEDS) > 1, "{}", run.text);
+}
+
+/// Objects to the first run of this process only.
+#[derive(Clone)]
+struct Fickle;
+
+impl DynOracle for Fickle {
+    fn name(&self) -> &'static str {
+        "counter_of_runs"
+    }
+    fn observe(&mut self, _: &Observed) -> Result<(), Violation> {
+        if RUNS[5].fetch_add(1, Relaxed) == 0 {
+            Err(Violation::new("counter_of_runs", "C1", "the first fact"))
+        } else {
+            Ok(())
+        }
+    }
+    fn pending(&self) -> Option<String> {
+        None
+    }
+    fn judged(&self) -> u64 {
+        1
+    }
+    fn clone_box(&self) -> Box<dyn DynOracle> {
+        Box::new(Fickle)
+    }
+}
+
+#[test]
+fn a_story_is_withdrawn_if_its_seed_does_not_repeat() {
+    let project = fragile("power_loss", 4);
+    let line = "sweep @/test.toml --seeds 0..1 --out @/out";
+    let swept = judged_by(|| Box::new(Fickle), &RUNS[6], &project, Exit::NotDeterministic, line);
+    assert!(swept.text.contains("wrote the story") && swept.text.contains("withdrew the story"), "{}", swept.text);
+    assert_eq!(fs::read_dir(project.0.path().join("out/failures")).unwrap().count(), 1);
+    assert!(!failure(&project).join("report.html").exists());
 }
 
 #[test]
@@ -186,12 +232,12 @@ fn one_ctrl_c_ends_every_phase_and_leaves_the_failure() {
         return assert!(output.status.success(), "{output:?}");
     }
     let verdict = counted::<4>(&fragile("power_loss", 4), Exit::Panicked, SWEEP).runs_before("PANICKED");
-    for (later, shrink_time) in [(1, "1h"), (2, "1h"), (4, "1h"), (2, "0")] {
+    for (later, shrink_time) in [(1, "1h"), (3, "1h"), (1, "0")] {
         let project = fragile("power_loss", 4);
         INTERRUPT_AT.store(verdict + later, Relaxed);
         let swept = counted::<4>(&project, Exit::Panicked, &format!("{SWEEP} --out @/out --shrink-time {shrink_time}"));
         assert_eq!((swept.runs_before("interrupted; resume with"), swept.runs), (verdict + later, verdict + later));
-        assert_eq!(failure(&project).join("report.html").exists(), later > 1);
+        assert!(failure(&project).join("report.html").exists());
 
         INTERRUPT_AT.store(4, Relaxed);
         let shrink = format!("shrink {} --time 1h --jobs 1", failing_run(&project));

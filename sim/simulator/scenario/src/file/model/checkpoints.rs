@@ -1,4 +1,4 @@
-//! Turns on the checkpoints of executables, for commands that make many similar runs. See decision 0102.
+//! Turns on the checkpoints of executables, for commands that make similar runs. See decision 0102.
 
 use super::Scenario;
 use contract::program::Checkpoints;
@@ -27,7 +27,7 @@ pub fn checkpoint_store<T>(checkpoints: &Checkpoints) -> Option<&T>
 where
     T: Any + Default + Send + Sync + UnwindSafe + RefUnwindSafe,
 {
-    let store: &dyn Any = &**checkpoints.0.as_ref()?;
+    let store: &dyn Any = &**checkpoints.store.as_ref()?;
     let contents: &dyn Any = &**store.downcast_ref::<Store>()?.get_or_init(|| Box::new(T::default()));
     contents.downcast_ref()
 }
@@ -37,11 +37,21 @@ impl Scenario {
     ///
     /// Two such runs cannot show that a program is deterministic, because the second may never start it.
     pub fn with_checkpoints(&self) -> Scenario {
-        let mut model = self.clone();
-        if SETTING.as_deref() == Some("0") || self.executables().all(|it| it.checkpoints.0.is_some()) {
-            return model;
+        self.with_store(false)
+    }
+
+    /// The same for only the starts that runs with different seeds have in common.
+    pub fn with_checkpoints_of_starts(&self) -> Scenario {
+        self.with_store(true)
+    }
+
+    fn with_store(&self, is_for_starts: bool) -> Scenario {
+        let is_there = |it: &Checkpoints| it.store.is_some() && (is_for_starts || !it.is_for_starts);
+        if SETTING.as_deref() == Some("0") || self.executables().all(|it| is_there(&it.checkpoints)) {
+            return self.clone();
         }
-        let checkpoints = Checkpoints(Some(Arc::new(Store::new())));
+        let checkpoints = Checkpoints { store: Some(Arc::new(Store::new())), is_for_starts };
+        let mut model = self.clone();
         for program in model.groups.iter_mut().filter_map(|group| group.program.as_mut()) {
             if let Some(executable) = &mut Arc::make_mut(&mut program.spec).executable {
                 Arc::make_mut(executable).checkpoints = checkpoints.clone();

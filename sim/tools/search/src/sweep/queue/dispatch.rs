@@ -222,7 +222,8 @@ impl<Chunks: Iterator<Item = Chunk>, Take: FnMut(ChunkResult) -> bool> Dispatche
 
     /// Stores a finished chunk, and passes on all that are next in order.
     fn finish(&mut self, number: u64, index: usize, verdicts: Vec<Verdict>, wall: Duration) -> Result<(), Stop> {
-        self.done.insert(number, ChunkResult { index, verdicts: Ok(verdicts), wall });
+        let runs = Ok(verdicts.into_iter().map(Into::into).collect());
+        self.done.insert(number, ChunkResult { number, index, runs, wall });
         while let Some(done) = self.done.remove(&self.next) {
             self.next += 1;
             if !(self.take)(done) {
