@@ -332,6 +332,9 @@ static void printing(void) { for (;;) fwrite(other_stack, 1, sizeof other_stack,
 static void leaking(void) { for (;;) memset(malloc(1 << 24), 1, 1 << 24); }
 static void computing(void) { for (;;) counter++; }
 
+// Unlike that loop, this one is not known to be endless, so it runs for seconds.
+static void searching(void) { for (volatile unsigned long at = 1; at != 7; at = at * 6364136223846793005ul + 1) {} }
+
 static void forking(void) {
     pthread_t thread;
     for (int nth = 0; nth < 200; nth++)
@@ -354,6 +357,6 @@ int main(int count, char **given) {
     TEST(processes) TEST(inherited) TEST(programs) TEST(signals) TEST(sharing) TEST(threads) TEST(race) TEST(inputs)
     TEST(overwrite) TEST(crash) TEST(bad_line) TEST(printing) TEST(leaking) TEST(computing) TEST(forking)
     TEST(segments) TEST(ownership) TEST(kept) TEST(senders) TEST(workers) TEST(loaded_code) TEST(generated_code)
-    TEST(clocks)
+    TEST(clocks) TEST(searching)
     return 2;
 }

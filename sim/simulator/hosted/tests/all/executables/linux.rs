@@ -145,7 +145,7 @@ fn no_child_outlives_a_killed_simulator() {
     const VICTIM: &str = "STORMPROOF_TEST_VICTIM";
     if let Some(program) = std::env::var_os(VICTIM) {
         let sim =
-            client(program.as_ref(), &["computing"]).executable("waiting", 1, "/bin/sleep").args("waiting", ["99"]);
+            client(program.as_ref(), &["searching"]).executable("waiting", 1, "/bin/sleep").args("waiting", ["99"]);
         panic!("nobody killed this process: {}", failure(&sim));
     }
     let mut command = Command::new(std::env::current_exe().unwrap());
