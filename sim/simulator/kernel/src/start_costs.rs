@@ -1,11 +1,9 @@
 //! Makes the starts of executables cheaper, because they are most of what a run costs. See decision 0102.
 
-use crate::world::World;
+use crate::world::{FIRST_STARTS, World};
 use contract::{NodeId, ProcessId};
 
 const SECOND: u64 = 1_000_000_000;
-/// All first starts are due before this time.
-pub(crate) const FIRST_STARTS: u64 = 1_000_000;
 /// Few runs have a start at the same later second.
 const SHARED_UNTIL: u64 = 60 * SECOND;
 /// A node that may crash this often in a run needs no limit.

@@ -22,7 +22,6 @@ use crate::process::{Adopted, Lifecycle, Node, Process, Table};
 use crate::queue::Queue;
 use crate::servers::Servers;
 use crate::settings::Settings;
-use crate::start_costs::FIRST_STARTS;
 use crate::steps::StepState;
 use crate::syscall::ProcessHost;
 use crate::topology::Topology;
@@ -36,6 +35,9 @@ use contract::{Fact, NodeId, Observed, Payload, ProcessId, Time};
 use rand_chacha::ChaCha8Rng;
 use std::sync::Arc;
 use xxhash_rust::xxh3::xxh3_64;
+
+/// All first starts are due before this time.
+pub(crate) const FIRST_STARTS: u64 = 1_000_000;
 
 /// Why [`World::run_until`] returned.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -9,28 +9,13 @@ use super::error::Error;
 use super::first_failure::{FACTS, FAILURES_MAX, FirstFailure};
 use super::inquiry::Inquiry;
 use super::journal::FAILURES;
+use super::recipe::FirstRun;
 use super::{Totals, Watcher, folder, rehearsal};
 use crate::RunLimit;
 use explain::Narration;
 use kernel::Details;
 use scenario::{Exit, Proof, Verdict, parallel};
 use std::path::PathBuf;
-
-/// The first run of a seed.
-pub(super) struct FirstRun {
-    pub verdict: Verdict,
-    pub proof: Proof,
-    pub narration: Option<Narration>,
-    /// Its details, if a second run has yet to be compared with it.
-    pub unchecked: Option<Details>,
-}
-
-impl From<Verdict> for FirstRun {
-    /// For a run after which nothing is left to do.
-    fn from(verdict: Verdict) -> FirstRun {
-        FirstRun { verdict, proof: Proof::Works, narration: None, unchecked: None }
-    }
-}
 
 enum FurtherRun {
     Recheck(Details),

@@ -2,7 +2,6 @@
 
 use super::changed;
 use super::error::Error;
-use super::first_run::FirstRun;
 use crate::sweep::Options;
 use crate::watchdog::{Guard, Watchdog};
 use contract::plan::PlanError;
@@ -19,6 +18,22 @@ use scenario::verdict::{Explored, TOO_LONG};
 use scenario::{Blame, Exit, Finished, Proof, Registry, Scenario, Verdict, program};
 use std::borrow::Cow;
 use std::sync::Arc;
+
+/// The first run of a seed.
+pub(super) struct FirstRun {
+    pub verdict: Verdict,
+    pub proof: Proof,
+    pub narration: Option<Narration>,
+    /// Its details, if a second run has yet to be compared with it.
+    pub unchecked: Option<Details>,
+}
+
+impl From<Verdict> for FirstRun {
+    /// For a run after which nothing is left to do.
+    fn from(verdict: Verdict) -> FirstRun {
+        FirstRun { verdict, proof: Proof::Works, narration: None, unchecked: None }
+    }
+}
 
 const UNEXPLAINED: &str =
     "two runs ended differently, but two runs in lock-step did not; is each memoized function pure?";
