@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # Checks that programs on unmodified libraries run in the simulator, repeat their runs, and have their bugs found.
 # Usage: check.sh [SEEDS [STEP]...]; by default 0..1000 and all steps. After `build`, the others may run at once.
-# `locked` is the part of `build` that all steps but `older` need. `prebuild` only compiles what `locked` and `ours` run.
+# `locked` is the part of `build` that all steps but `older` need.
 # With STORMPROOF_REWRITE=1, the newly shrunk files replace those in found/.
 set -euo pipefail
 cd "$(dirname "$0")"
@@ -120,11 +120,6 @@ for step in "${steps[@]}"; do
     case $step in
         build) build ;;
         locked) build_locked ;;
-        prebuild)
-            cargo build --locked
-            cargo test --locked --no-run
-            cargo build --locked -p ours
-            ;;
         axum | tonic | actix | web) repeats locked "$step" "$seeds" ;;
         bugs) for scenario in again unsynced cancelled; do finds locked $scenario; done ;;
         guide) follow_guide ;;
@@ -136,6 +131,6 @@ for step in "${steps[@]}"; do
             cp -f ../../target/hosted/debug/ours "$out/ours/programs"
             for scenario in gateway front; do repeats ours $scenario "$seeds"; done
             ;;
-        *) fail "there is no step $step: name build, locked, prebuild, axum, tonic, actix, web, bugs, guide, older, ours or postgres" ;;
+        *) fail "there is no step $step: name build, locked, axum, tonic, actix, web, bugs, guide, older, ours or postgres" ;;
     esac
 done
