@@ -62,7 +62,9 @@ def shop_of_the_guide(program: str) -> Path:
     for name, text in re.findall(r"(?ms)^<!-- file: (\S+) -->\n```\w+\n(.*?)^```", guide):
         (project / name).write_text(text.replace("web: gunicorn", "web: python -m gunicorn"))
     [flags] = re.findall(r"(?m)^stormproof (new .*)", guide)
-    subprocess.run(["sh", "-c", f'"$0" {flags}', os.path.abspath(program)], cwd=project, capture_output=True, check=True)
+    subprocess.run(
+        ["sh", "-c", f'"$0" {flags}', os.path.abspath(program)], cwd=project, capture_output=True, check=True
+    )
     return truth_table.without_date(project / "stormproof.toml")
 
 

@@ -33,7 +33,11 @@ SECRET, ADDRESS, SIGNING_KEY = new_secret(), "anna@mail.test", secrets.token_byt
 # In all signed content, so that a gateway that treated it as text would change it.
 BAIT = f" bob@mail.test {new_secret()} "
 PNG, MP3 = (magic + random.randbytes(40_000) for magic in (b"\x89PNG\r\n\x1a\n", b"ID3\x04\0"))
-PDF = b"%PDF-1.7\n1 0 obj\n<</Subtype/Image/Length 40000>>\nstream\n" + random.randbytes(40_000) + b"\nendstream\nendobj\n"
+PDF = (
+    b"%PDF-1.7\n1 0 obj\n<</Subtype/Image/Length 40000>>\nstream\n"
+    + random.randbytes(40_000)
+    + b"\nendstream\nendobj\n"
+)
 PDF += b"xref\n1 1\n0000000009 00000 n \ntrailer\n<</Size 2>>\nstartxref\n%d\n%%%%EOF\n" % len(PDF)
 ENCRYPTED = encoded(random.randbytes(300) + BAIT.encode())
 # Money for a million tokens. They all differ, so that a token of the wrong kind changes the bill.
