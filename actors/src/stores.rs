@@ -78,6 +78,7 @@ pub const STORES: &[Store] = &[
     Store::of("team").stateless(),
 ];
 
+#[allow(clippy::needless_pass_by_value, reason = "a store takes a function of this type")]
 fn map(file: File) -> io::Result<Box<dyn Mapping>> {
     Ok(Box::new(Mapped::of_node(&file)?))
 }

@@ -70,7 +70,8 @@ impl Application {
     /// Odd seeds have a mistake.
     pub fn draw(seed: u64) -> Application {
         let random = &mut Random(seed);
-        let (mistake, culprit) = Some(random.pick(&MISTAKES)).filter(|_| seed % 2 == 1).unzip();
+        let drawn = random.pick(&MISTAKES);
+        let (mistake, culprit) = (seed % 2 == 1).then_some(drawn).unzip();
         let is_outside = random.below(3) == 0 && mistake != Some("wipe");
         let period = random.sometimes(5, &[20, 20, 60, 3_600, 86_400]);
         let mut variables = BTreeMap::from([

@@ -142,7 +142,7 @@ impl Observer for Harness {
             }
             Observation::FactsClosed { handle, dialect } => self.facts.close(cx, handle, dialect),
             Observation::Gap { program, what, answer } => {
-                note_gap(cx, &mut self.narrated_gaps, Unsimulated::new(&program, &what, &answer))
+                note_gap(cx, &mut self.narrated_gaps, Unsimulated::new(&program, &what, &answer));
             }
             Observation::Notice(Notice::FinalCheck) => match &self.service {
                 Some(service) => service.report_requests(cx),

@@ -53,7 +53,7 @@ impl Frame {
         Frame { end: 0, text, meaning, status: None, identity: 0 }
     }
 
-    fn with_status(self, status: impl ToString) -> Frame {
+    fn with_status(self, status: impl std::fmt::Display) -> Frame {
         Frame { status: self.is_error().then(|| status.to_string()), ..self }
     }
 

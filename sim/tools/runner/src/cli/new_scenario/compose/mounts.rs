@@ -53,7 +53,7 @@ fn add_grants(stack: &Stack<'_>, draft: &mut Draft, service: &Service, role: &mu
             match sources.get(name) {
                 Some(Source { file: Some(file), .. }) if home == SECRETS => match input::read(file) {
                     Ok(text) if !text.contains("-----BEGIN") => {
-                        role.set_in("files", &target, &literal(&draft.secrets.invent(&text)))
+                        role.set_in("files", &target, &literal(&draft.secrets.invent(&text)));
                     }
                     _ => note("because no valid one can be invented. Add one that is only for tests to its `mounts`"),
                 },
