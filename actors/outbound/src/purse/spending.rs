@@ -12,7 +12,8 @@ use contract::Wall;
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
 
-/// The lines of a page that name their sender and purpose. Clients may choose those names.
+/// The lines of a page that name their sender and purpose. Clients may choose those names. As many more name only their
+/// sender, and then only their purpose, so that a flood of one kind of name does not hide the other.
 const LINES_MAX: usize = 2_000;
 /// The most earlier names that a budget remembers.
 const FORMER_NAMES_MAX: usize = 16;
@@ -62,7 +63,7 @@ pub(super) struct Spending {
     budgets: BTreeMap<String, Budget>,
     /// What boundaries up to 0.1.2 have spent or reserved, by account.
     pub balances: BTreeMap<String, (Account, Amount)>,
-    /// For each budget and page, what was spent without a sender and a purpose before the budget had its scope. It may
+    /// For each budget and page, what was spent without a sender or a purpose before the budget had its scope. It may
     /// belong to the budget, and so counts. Later such spending says to which budgets it was charged.
     unnamed: BTreeMap<String, BTreeMap<u32, Amount>>,
     /// A cache by budget, so that a request need not add up the lines.
@@ -222,8 +223,12 @@ impl Spending {
     /// The line that takes the spending of `line`, and its sum. A page never loses a line, so the choice is stable.
     fn place(&self, page: u32, mut line: Line) -> (Line, Amount) {
         let lines = self.pages.get(&page);
-        if lines.is_some_and(|lines| lines.len() >= LINES_MAX && !lines.contains_key(&line)) {
-            line.origin = Origin { sender: None, purpose: None, ..line.origin };
+        let Origin { sender, purpose, .. } = line.origin;
+        for (steps, names) in (1..).zip([(sender, None), (None, purpose), (None, None)]) {
+            if lines.is_none_or(|lines| lines.len() < steps * LINES_MAX || lines.contains_key(&line)) {
+                break;
+            }
+            (line.origin.sender, line.origin.purpose) = names;
         }
         let sum = lines.and_then(|lines| lines.get(&line)).copied();
         (line, sum.unwrap_or_default())

@@ -26,6 +26,7 @@ pub(crate) struct Rig {
     cell: Box<dyn Cell>,
     /// The budgets of the policy.
     pub budgets: String,
+    purpose: String,
     /// Days since 1970.
     day: i64,
     transmission: u64,
@@ -34,7 +35,8 @@ pub(crate) struct Rig {
 impl Rig {
     pub fn new(budgets: &str) -> Rig {
         let mut host = FakeHost::default();
-        Rig { cell: boot(&mut host), host, budgets: budgets.to_owned(), day: 10, transmission: 0 }
+        let cell = boot(&mut host);
+        Rig { cell, host, budgets: budgets.to_owned(), purpose: String::new(), day: 10, transmission: 0 }
     }
 
     pub fn restart(&mut self) {
@@ -56,7 +58,8 @@ impl Rig {
         let budgets = &self.budgets;
         let policy = format!("version = 1\ndestinations.up.url = 'http://up.test'\nbudgets = {{ {budgets} }}");
         let at = Wall((24 * self.day + 12) * HOUR);
-        let request = Request { destination: "up", sender, payload: payload.as_bytes(), at, ..Request::default() };
+        let (purpose, payload) = (self.purpose.as_str(), payload.as_bytes());
+        let request = Request { destination: "up", sender, purpose, payload, at, ..Request::default() };
         examine(&Policy::read(&policy).unwrap(), &request, Naming::unkeyed(None), Default::default())
     }
 
@@ -204,19 +207,29 @@ fn a_job_is_charged_to_its_own_day_after_any_time() {
 }
 
 #[test]
-fn a_flood_of_names_escapes_no_budget_and_drains_no_other_that_is_in_use() {
+fn a_flood_of_names_escapes_no_budget_and_drains_no_other() {
     let mut purse = Rig::new("a.tokens = 3_000, b = { tokens = 100, senders = ['ann'] }");
-    assert!(purse.spend("ann", 10));
     assert!((0..2_100).all(|sender| purse.spend(&format!("s{sender}"), 1)));
-    assert!(purse.spend("ann", 20));
+    assert!(purse.spend("ann", 30));
     assert_eq!([purse.left("s0"), purse.left("ann")], [870, 70]);
+}
+
+#[test]
+fn a_flood_of_purposes_is_charged_to_its_own_sender_alone() {
+    let mut purse = Rig::new("");
+    for job in 0..6_100 {
+        purse.purpose = format!("job-{job}");
+        assert!(purse.spend("ci", 1));
+    }
+    let budgets = "ann = { tokens = 100, senders = ['ann'] }, ci = { tokens = 7_000, senders = ['ci'] }";
+    assert_eq!([purse.left_under(budgets, "ann"), purse.left("ci")], [100, 900]);
 }
 
 #[test]
 fn spending_whose_sender_had_no_room_counts_for_a_new_budget_but_not_for_one_in_use() {
     let mut purse = Rig::new("ann = { tokens = 100, senders = ['ann'] }");
     assert!(purse.spend("ann", 1));
-    for sender in 0..2_000 {
+    for sender in 0..4_000 {
         assert!(purse.spend(&sender.to_string(), 0));
     }
     assert!(purse.spend("ci", 250));
