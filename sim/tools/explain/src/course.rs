@@ -39,13 +39,16 @@ pub struct Narration(pub(crate) Course);
 
 impl Narration {
     /// Takes a run to its verdict, after `prepare` has seen it. Only a run that fails has a narration.
+    ///
+    /// `suspect` gets a run that has failed, while further runs have [yet to confirm](Engine::unconfirmed) that.
     pub fn run(
         scenario: &Scenario,
         registry: &Registry,
         drawn: &Drawn,
         prepare: impl FnOnce(&mut Engine),
+        suspect: Option<&dyn Fn(Engine, Narration)>,
     ) -> (Engine, Option<Narration>) {
-        let course = Course::narrated(scenario, registry, drawn, prepare);
+        let course = Course::narrated(scenario, registry, drawn, prepare, suspect);
         let has_failed = !matches!(course.end.end(), Some(End::Converged | End::Hopeless | End::Late));
         let narration = has_failed.then(|| Narration(course.clone()));
         (course.end, narration)
@@ -69,7 +72,7 @@ impl Course {
     ) -> Course {
         let prepare = |engine: &mut Engine| (engine.explains, engine.alarm) = (explains, alarm);
         if scenario.kind.has_executables() {
-            return Course::narrated(scenario, registry, drawn, prepare);
+            return Course::narrated(scenario, registry, drawn, prepare, None);
         }
         let mut start = scenario.checked_engine(registry, &quiet(drawn));
         prepare(&mut start);
@@ -77,16 +80,33 @@ impl Course {
         Course { last: end.world().events(), end, is_narrated: false, overdue: None }
     }
 
-    fn narrated(scenario: &Scenario, registry: &Registry, drawn: &Drawn, prepare: impl FnOnce(&mut Engine)) -> Course {
+    fn narrated(
+        scenario: &Scenario,
+        registry: &Registry,
+        drawn: &Drawn,
+        prepare: impl FnOnce(&mut Engine),
+        suspect: Option<&dyn Fn(Engine, Narration)>,
+    ) -> Course {
         let mut start = narrating(scenario, registry, drawn).keeping_logs();
         start.world_mut().keep_notes(1..u64::MAX);
         prepare(&mut start);
         let mut overdue = None;
-        let end = unattended(conclude_observed(start, |run| {
+        let end = conclude_observed(start, |run| {
             if overdue.is_none() && !run.overdue_steps().is_empty() {
                 overdue = Some(Box::new(unattended(run.clone())));
             }
-        }));
+            if let Some(suspect) = suspect
+                && let Some(end) = run.unconfirmed()
+            {
+                let course = Course::of_narrated(end, overdue.clone());
+                suspect(course.end.clone(), Narration(course));
+            }
+        });
+        Course::of_narrated(end, overdue)
+    }
+
+    fn of_narrated(end: Engine, mut overdue: Option<Box<Engine>>) -> Course {
+        let end = unattended(end);
         overdue.take_if(|overdue| !is_lost_by(overdue, &end));
         Course { last: end.world().events(), end, is_narrated: true, overdue }
     }

@@ -8,7 +8,20 @@ use crate::application::watch_plan::{AWAKE, TRIAL_LEAP};
 use crate::engine::route::{WatchChange, WatchMode};
 use crate::engine::schedule::WatchState;
 use crate::engine::{End, Engine};
+use crate::finding::Finding;
 use oracles::Violation;
+
+const UNCONFIRMED: &str = "this is not confirmed yet: a more careful watch may end differently";
+
+impl Engine {
+    /// If this run has ended with a violation that another watch must confirm: a copy of it that says so.
+    pub fn unconfirmed(&self) -> Option<Engine> {
+        let has_leapt = self.schedule.watch().is_some_and(|watch| watch.leaps > 0);
+        let mut copy = (has_leapt && self.end() == Some(&End::Violated)).then(|| self.clone())?;
+        copy.findings.push(Finding::detail(UNCONFIRMED));
+        Some(copy)
+    }
+}
 
 /// A run that is over.
 pub(super) struct Attempt {

@@ -447,7 +447,7 @@ fn run_file(
         engine.world_mut().keep_details();
     };
     let (end, narration) = if file.kind.has_executables() {
-        Narration::run(file, registry, drawn, prepare)
+        Narration::run(file, registry, drawn, prepare, None)
     } else {
         let mut engine = file.checked_engine(registry, drawn);
         prepare(&mut engine);

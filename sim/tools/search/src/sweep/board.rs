@@ -1,6 +1,8 @@
 //! What the slow runs of a sweep are doing. The workers write it, and the collecting thread shows it.
 
 use super::Watcher;
+use super::early_story::Suspect;
+use super::recipe::Narrator;
 use scenario::engine::{Engine, Onlooker};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
@@ -17,6 +19,8 @@ struct State {
     /// What each run is doing, by the number of its chunk, and when it has said so.
     runs: BTreeMap<u64, (String, Instant)>,
     notices: Vec<String>,
+    /// By the number of the chunk.
+    suspects: BTreeMap<u64, Suspect>,
     /// The scenarios that have had an overdue step. A correct queue has one in most runs, so only the first is told.
     warned: BTreeSet<usize>,
 }
@@ -46,7 +50,21 @@ impl Board {
     }
 
     pub fn remove(&self, chunk: u64) {
-        self.state().runs.remove(&chunk);
+        let mut state = self.state();
+        state.runs.remove(&chunk);
+        state.suspects.remove(&chunk);
+    }
+
+    /// Keeps the unconfirmed failure of a listed run.
+    pub fn narrator(&self, chunk: u64, index: usize) -> Narrator {
+        let board = self.clone();
+        Arc::new(move |verdict, narration| {
+            board.state().suspects.insert(chunk, Suspect { index, verdict, narration });
+        })
+    }
+
+    pub fn take_suspect(&self, chunk: u64) -> Option<Suspect> {
+        self.state().suspects.remove(&chunk)
     }
 
     pub fn show_notices(&self, watcher: &mut dyn Watcher) {

@@ -7,7 +7,7 @@
 
 use super::error::Error;
 use super::first_failure::{FACTS, FAILURES_MAX, FirstFailure};
-use super::inquiry::Inquiry;
+use super::inquiry::{Inquiry, Told};
 use super::journal::FAILURES;
 use super::recipe::FirstRun;
 use super::{Totals, Watcher, folder, rehearsal};
@@ -15,7 +15,7 @@ use crate::RunLimit;
 use explain::Narration;
 use kernel::Details;
 use scenario::{Exit, Proof, Verdict, parallel};
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 
 enum FurtherRun {
     Recheck(Details),
@@ -49,8 +49,7 @@ impl Totals<'_> {
         let settled = self.run_further(index, verdict, further, watcher);
         let is_refuted = |it: &Verdict| it.exit() == Exit::NotDeterministic || !it.is_reproducible();
         if let Some(told) = told.filter(|_| settled.as_ref().map_or(true, is_refuted)) {
-            folder::remove_failure(&told).map_err(Error::WriteResults)?;
-            watcher.note(&format!("withdrew the story in {}: a further run disagrees with it", told.display()));
+            withdraw(&told, "a further run disagrees with it", watcher)?;
         }
         settled
     }
@@ -76,14 +75,13 @@ impl Totals<'_> {
         let Some(journal) = self.journal.as_mut().filter(|it| it.told.len() < FAILURES_MAX) else { return Ok(None) };
         let recipe = &self.sweep.recipes[index];
         let (first, failures) = (FirstFailure::new(index, &recipe.scenario, verdict), journal.folder.join(FAILURES));
-        let (folder, limit) = (failures.join(first.name()), RunLimit::new(std::time::Duration::ZERO));
+        let folder = failures.join(first.name());
         if folder.exists() {
             return Ok(None);
         }
-        let inquiry = Inquiry::new(&first, recipe.registry, &limit, Some(&failures), false);
-        let Some(told) = inquiry.tell_narration(narration).map_err(Error::WriteStory)? else { return Ok(None) };
+        let told = tell(&first, recipe.registry, &failures, narration, watcher).map_err(Error::WriteStory)?;
+        let Some(told) = told else { return Ok(None) };
         journal.told.push(told);
-        watcher.note(&format!("wrote the story to {}, beside the logs", folder.join(FACTS).display()));
         Ok(Some(folder))
     }
 
@@ -115,6 +113,29 @@ impl Totals<'_> {
         }
         Ok(settled)
     }
+}
+
+/// Writes the story of a failure into its folder below `failures`, and says so.
+pub(super) fn tell(
+    first: &FirstFailure<'_>,
+    registry: &scenario::Registry,
+    failures: &Path,
+    narration: Narration,
+    watcher: &mut dyn Watcher,
+) -> Result<Option<Told>, String> {
+    let limit = RunLimit::new(std::time::Duration::ZERO);
+    let told = Inquiry::new(first, registry, &limit, Some(failures), false).tell_narration(narration)?;
+    if told.is_some() {
+        let facts = failures.join(first.name()).join(FACTS);
+        watcher.note(&format!("wrote the story to {}, beside the logs", facts.display()));
+    }
+    Ok(told)
+}
+
+pub(super) fn withdraw(story: &Path, why: &str, watcher: &mut dyn Watcher) -> Result<(), Error> {
+    folder::remove_failure(story).map_err(Error::WriteResults)?;
+    watcher.note(&format!("withdrew the story in {}: {why}", story.display()));
+    Ok(())
 }
 
 /// Refuses an application that does not work even without faults.

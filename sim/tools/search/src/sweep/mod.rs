@@ -16,6 +16,7 @@ pub mod changed;
 mod checks;
 mod demanded;
 pub(crate) mod digest;
+mod early_story;
 pub(crate) mod error;
 mod extra_runs;
 mod files;
@@ -54,6 +55,7 @@ pub use schedule::{CHUNK, Shard};
 use crate::watchdog::Watchdog;
 use board::Board;
 use contract::time::Duration;
+use early_story::EarlyStory;
 use error::Error;
 use journal::{Journal, Past};
 use recipe::FirstRun;
@@ -170,10 +172,11 @@ impl Sweep<'_> {
     /// Runs a seed of executables, which may take so long that it must show its progress, and end when nobody needs it.
     fn run_slow(&self, chunk: u64, index: usize, seed: u64) -> Result<FirstRun, Error> {
         let (closed, interrupted) = (Arc::clone(&self.closed[index]), Arc::clone(&self.options.interrupted));
+        let narrates = self.narrations[index].try_update(Relaxed, Relaxed, |left| left.checked_sub(1)).is_ok();
         let attendance = Attendance {
             is_unwanted: Arc::new(move |_| closed.load(Relaxed) || interrupted.load(Relaxed)),
             onlooker: self.board.add(chunk, index, seed),
-            narrates: self.narrations[index].try_update(Relaxed, Relaxed, |left| left.checked_sub(1)).is_ok(),
+            narrator: narrates.then(|| self.board.narrator(chunk, index)),
         };
         let (run, inputs) = scenario::HostInput::record(|| self.recipes[index].run_attended(seed, &attendance));
         self.board.remove(chunk);
@@ -262,6 +265,9 @@ impl Totals<'_> {
         watcher.tick(self.runs, sweep.schedule.planned(), self.failed);
         sweep.schedule.start_clock(options);
         let watcher = RefCell::new(watcher);
+        let early_story =
+            RefCell::new(EarlyStory::new(self.journal.as_ref().map(|it| it.folder.join(journal::FAILURES))));
+        sweep.collected.store(start.chunk, Relaxed);
         let mut outcome = Ok(());
         let collect = |result: ChunkResult| {
             // A chunk that ends after the interruption may be incomplete: it is run again on resuming.
@@ -270,7 +276,8 @@ impl Totals<'_> {
             }
             let (mut watcher, number) = (watcher.borrow_mut(), result.number);
             sweep.board.show_notices(*watcher);
-            outcome = self.add_chunk(result, *watcher);
+            let removed = early_story.borrow_mut().remove(result.runs.as_deref().unwrap_or_default(), *watcher);
+            outcome = removed.and_then(|()| self.add_chunk(result, *watcher));
             watcher.tick(self.runs, sweep.schedule.planned(), self.failed);
             let goes_on = outcome.is_ok() && !self.is_complete;
             if !goes_on {
@@ -279,14 +286,20 @@ impl Totals<'_> {
             sweep.collected.store(number + 1, Relaxed);
             goes_on
         };
-        let show = || sweep.board.show(*watcher.borrow_mut());
+        let show = || {
+            let mut watcher = watcher.borrow_mut();
+            sweep.board.show(*watcher);
+            if let Some(suspect) = sweep.board.take_suspect(sweep.collected.load(Relaxed)) {
+                early_story.borrow_mut().write(suspect, &sweep.recipes, *watcher);
+            }
+        };
         let is_slow = sweep.recipes.iter().any(|recipe| recipe.scenario.kind.has_executables());
         let (chunks, attend) = (sweep.chunks(start), is_slow.then_some(&show as &dyn Fn()));
         match &options.posting {
             Some(posting) => queue::dispatch(sweep, start, posting, collect, &|note| watcher.borrow_mut().note(note))?,
             None => parallel::attended(options.threads(), chunks, |chunk| sweep.run(chunk), collect, attend),
         }
-        outcome
+        outcome.and(early_story.into_inner().remove(&[], watcher.into_inner()))
     }
 
     /// Reads the journal's results, retries its stored failures, and starts it. Returns where the seeds continue.

@@ -50,13 +50,15 @@ const REHEARSAL_TIMES: [Duration; 5] = [
     Duration::from_millis(3_020),
 ];
 
+pub(super) type Narrator = Arc<dyn Fn(Verdict, Narration) + Send + Sync>;
+
 /// What a sweep asks of a slow run.
 #[derive(Clone)]
 pub(super) struct Attendance {
     pub is_unwanted: Alarm,
     pub onlooker: Onlooker,
-    /// Whether it keeps all that its story would need.
-    pub narrates: bool,
+    /// If it keeps all that its story would need: who gets a failure before that is confirmed.
+    pub narrator: Option<Narrator>,
 }
 
 /// How the seeds of a scenario are run.
@@ -198,7 +200,7 @@ impl<'a> Recipe<'a> {
         let seed = verdict.seed;
         let scenario = &*self.planned(&self.scenario, seed);
         let guard = self.watchdog.watch(scenario, RUNS_A_SEED, describe(scenario, seed));
-        let quiet = attendance.map(|it| Attendance { narrates: false, ..it.clone() });
+        let quiet = attendance.map(|it| Attendance { narrator: None, ..it.clone() });
         // A verdict has only the fingerprint of the run that decides it, so a second confirmation would add nothing.
         let known = verdict.signature().filter(|_| verdict.exit() == Exit::Violated && scenario.kind.is_application());
         let (mut again, _) =
@@ -254,8 +256,9 @@ impl<'a> Recipe<'a> {
                 engine.world_mut().keep_details();
             }
         };
-        let (end, narration) = if attendance.is_some_and(|it| it.narrates) {
-            Narration::run(scenario, self.registry, &drawn, prepare)
+        let (end, narration) = if let Some(narrator) = attendance.and_then(|it| it.narrator.as_ref()) {
+            let suspect = |end: Engine, narration| narrator(finish(scenario, seed, end.ended()).verdict, narration);
+            Narration::run(scenario, self.registry, &drawn, prepare, Some(&suspect))
         } else {
             let mut engine = scenario.checked_engine(self.registry, &drawn);
             prepare(&mut engine);
