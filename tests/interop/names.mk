@@ -36,6 +36,10 @@ interop/outbound: $(LINTERS)/installed ## Runs OpenAI's and Anthropic's clients 
 	$(TARGET)/outbound/venv/bin/python -B tests/interop/vendors/conversations.py $(TARGET)/release/stormproof $(TARGET)/outbound/charges.html
 	tests/scripts/lint/scripts.sh $(LINTERS) --cache-dir $(TARGET)/outbound/mypy --python-executable $(TARGET)/outbound/venv/bin/python
 
+interop/nats: ## Runs only the queue's client against a NATS server, which builds far sooner than `queue`; needs what `make tools` installs.
+	cargo test --quiet --locked --profile first $(foreach crate,contract kernel,--config profile.first.package.stormproof-$(crate).opt-level=0) \
+		-p stormproof-host --features queue --test queue $(FLAGS)
+
 interop/queue: ## Sweeps over a NATS queue whose workers and server are killed; installs Debian's nats-server if there is none.
 	command -v nats-server || test -x /usr/sbin/nats-server || apt-get install -y --no-install-recommends nats-server
 	cargo test --locked --profile first -p stormproof-scenarios --features queue --test queue -- --nocapture

@@ -60,7 +60,7 @@ impl Link {
 
     /// Makes requests. An error gives the cause and the remedy.
     pub async fn call<T>(
-        &self,
+        self: &Arc<Self>,
         requests: impl AsyncFnOnce(&Session) -> Result<T, async_nats::Error>,
     ) -> Result<T, String> {
         let session = self.session().await?;
@@ -76,7 +76,14 @@ impl Link {
     }
 
     /// The present connection, or a new one.
-    pub async fn session(&self) -> Result<Arc<Session>, String> {
+    pub async fn session(self: &Arc<Self>) -> Result<Arc<Session>, String> {
+        // The caller may be a thread that simulates, and so cannot open a socket. The runtime's own thread can.
+        let link = Arc::clone(self);
+        let session = tokio::spawn(async move { link.find_session().await });
+        session.await.map_err(|error| self.said(&error.to_string()))?
+    }
+
+    async fn find_session(&self) -> Result<Arc<Session>, String> {
         let asked = Instant::now();
         let mut state = self.state.lock().await;
         state.session.take_if(|session| session.context.client().connection_state() != Connection::Connected);
