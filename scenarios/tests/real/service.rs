@@ -203,3 +203,12 @@ fn every_metric_reads_facts_that_some_actor_emits() {
         }
     }
 }
+
+/// Without that bucket, Prometheus computes no quantile.
+#[test]
+fn a_histogram_ends_with_an_infinite_bucket() {
+    let setup = Setup::start("histogram");
+    let scrape = || get(setup.metrics[0].address(), "/metrics");
+    let metrics = until("the histogram", || scrape().filter(|text| text.contains("host_fsync_seconds_bucket")));
+    assert!(metrics.contains("host_fsync_seconds_bucket{le=\"+Inf\""), "{metrics}");
+}

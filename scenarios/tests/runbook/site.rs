@@ -13,7 +13,8 @@ pub(super) const NODES: &str = "rcs-0 rcs-1 rcs-2 bookie-0 bookie-1 bookie-2 rls
     edge-0 primary-0 intake-0 boundary-0 purse-0 team-0 directory-0 pds-0 relay-0 mesh-0 audit-0 archive-0";
 
 /// Small ledgers and frequent snapshots, so that logs are trimmed within a few writes.
-const SETTINGS: &str = "[settings.rcs]\nsnapshot_entries = 100\n\
+const SETTINGS: &str = "[engines]\ndirectory = 'simulated'\npds = 'simulated'\n\
+    [settings.rcs]\nsnapshot_entries = 100\n\
     [settings.rls]\nlogs = 3\nledger_records = 8\n\
     [settings.territory]\npublished = true\nsnapshot_entries = 12\n\
     [settings.dss_controller]\ngrace = '1s'\n\
@@ -34,17 +35,7 @@ impl Site {
     pub(super) fn start(program: Option<&str>) -> Site {
         let running = Running::prepare("runbook", &Vec::from_iter(NODES.split(' ')), SETTINGS);
         let site = Site { clients: Clients::new(&running.folder.join("cluster.toml")), running, disks: Vec::new() };
-        if let Some(program) = program {
-            site.tool(program, "cluster up");
-        }
-        // The last release does not know these engines, so they are an upgrade step.
-        let file = site.path("cluster.toml");
-        let engines = "[engines]\ndirectory = 'simulated'\npds = 'simulated'\n";
-        let text = std::fs::read_to_string(&file).unwrap().replacen("[settings.", &format!("{engines}[settings."), 1);
-        std::fs::write(file, text).unwrap();
-        if program.is_none() {
-            site.tool(&program::path(), "cluster up");
-        }
+        site.tool(program.unwrap_or(&program::path()), "cluster up");
         site
     }
 

@@ -77,7 +77,7 @@ fn metric(series: &Series, since: &str, now: &str) -> Value {
                 "sum": sum,
                 "count": buckets.iter().map(|(_, count)| count).sum::<u64>().to_string(),
                 "bucketCounts": buckets.iter().map(|(_, count)| count.to_string()).collect::<Value>(),
-                "explicitBounds": buckets.iter().map(|(bound, _)| *bound).filter(|bound| *bound < f64::MAX).collect::<Value>(),
+                "explicitBounds": buckets.iter().map(|(bound, _)| *bound).filter(|bound| bound.is_finite()).collect::<Value>(),
             }),
         };
         object["attributes"] = attributes(labels);

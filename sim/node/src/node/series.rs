@@ -17,7 +17,7 @@ pub(crate) struct Series {
 pub(crate) enum Point {
     Counter(u64),
     Gauge(u64),
-    /// The sum, and each bucket's upper bound and own count. The last bound is `f64::MAX`.
+    /// The sum, and each bucket's upper bound and own count. The last bound is infinite.
     Histogram {
         sum: f64,
         buckets: Vec<(f64, u64)>,
@@ -73,7 +73,7 @@ fn point(reading: Reading) -> Point {
         Reading::Counter(count) => Point::Counter(count),
         Reading::Gauge(value) => Point::Gauge(value),
         Reading::Histogram { buckets, sum } => {
-            let bound = |bound: u64| if bound == u64::MAX { f64::MAX } else { bound as f64 };
+            let bound = |bound: u64| if bound == u64::MAX { f64::INFINITY } else { bound as f64 };
             let buckets = buckets.into_iter().map(|(most, count)| (bound(most), count)).collect();
             Point::Histogram { sum: sum as f64, buckets }
         }

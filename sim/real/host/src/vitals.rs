@@ -40,7 +40,7 @@ impl Vitals {
 
     /// How long syncs took since the process started.
     pub fn syncs(&self) -> Syncs {
-        let bounds = BOUNDS_US.iter().map(|&bound| bound as f64 / 1e6).chain([f64::MAX]);
+        let bounds = BOUNDS_US.iter().map(|&bound| bound as f64 / 1e6).chain([f64::INFINITY]);
         let counts = self.buckets.iter().map(|count| count.load(Ordering::Relaxed));
         Syncs { buckets: bounds.zip(counts).collect(), total: self.total_us.load(Ordering::Relaxed) as f64 / 1e6 }
     }
