@@ -27,7 +27,7 @@ KILLS_A_ROUND = 3
 # Orders between two kills, and the seconds without news after which the work counts as finished.
 ORDERS_A_KILL = 5
 QUIET_SECONDS = 2
-FIRST_ID = 7_001_003
+FIRST_ID = 7_000_000
 
 
 @dataclass
@@ -70,7 +70,9 @@ class Stack:
         address = next(word for word in words if "/" in word)
         body = words[words.index("-d") + 1] if "-d" in words else ""
         while self.is_sending.wait():
-            order = str(FIRST_ID + 1_000 * len(self.acknowledged))
+            # As in the simulator, the thousands count the steps. Checks rely on the first digit, so they wrap around.
+            rounds, step = divmod(len(self.acknowledged), 1_000)
+            order = str(FIRST_ID + 1_000 * step + rounds)
             with self.order:
                 while not post(*(text.replace("{{step.id}}", order) for text in (address, body))):
                     time.sleep(0.05)
