@@ -16,7 +16,7 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        target: [sweep, hosted, programs, fuzz, madsim, loom, lint-side, interop/engines, interop/etcd, interop/atproto, interop/outbound, interop/queue, interop/runbook]
+        target: [sweep, hosted, programs, fuzz, madsim, loom, lint-side, side-tests, interop/engines, interop/etcd, interop/atproto, interop/outbound, interop/queue, interop/runbook]
     # As in ci.yml: the checks install Debian's packages, mount a tmpfs, and trace their children.
     container:
       image: rust:1-bookworm
