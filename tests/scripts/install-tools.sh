@@ -1,9 +1,19 @@
 #!/usr/bin/env bash
-# Installs the Debian packages that lints and some tests need and this machine lacks, or says how to if it may not.
-# A package that stays missing is no error here: what needs it reports a skip or fails.
+# Installs the programs that lints and some tests need and this machine lacks, or says how to if it may not.
+# One that stays missing is no error here: what needs it reports a skip or fails.
 set -u
 
 has() { command -v "$1" >/dev/null; }
+
+# Debian 12 has only Compose 1, which cannot print a project as JSON.
+if ! has docker-compose; then
+    checkout=$(realpath "$(dirname "$0")/../..")
+    if ((EUID == 0)) && "$checkout/tests/programs/install.sh" docker-compose-5.5.1; then
+        install "$checkout/target/programs/docker-compose-5.5.1/bin/docker-compose" /usr/local/bin
+    else
+        echo "Some checks cannot run without Docker Compose: https://docs.docker.com/compose/install/" >&2
+    fi
+fi
 
 missing=()
 protoc -o /dev/null google/protobuf/descriptor.proto 2>/dev/null || missing+=(protobuf-compiler libprotobuf-dev)

@@ -1,4 +1,6 @@
 //! The IP addresses of nodes. Process `n` of a plan has `10.0.0.0` and `fd00::`, each plus `n + 1`.
+//!
+//! A container counts its recreations in the second byte of its IPv4 address.
 
 use contract::ProcessId;
 use std::ffi::CStr;
@@ -11,6 +13,10 @@ const V6: u128 = Ipv6Addr::new(0xfd00, 0, 0, 0, 0, 0, 0, 1).to_bits();
 pub const BROADCAST: Ipv4Addr = Ipv4Addr::new(10, 255, 255, 255);
 /// Where a node's name server listens.
 pub const NAME_SERVER: SocketAddr = SocketAddr::new(IpAddr::V4(Ipv4Addr::new(127, 0, 0, 53)), 53);
+/// Where it does in a container.
+pub const DOCKER_NAME_SERVER: SocketAddr = SocketAddr::new(IpAddr::V4(Ipv4Addr::new(127, 0, 0, 11)), 53);
+/// The addresses that a container takes in turn lie this far apart, and there are this many.
+const GENERATIONS: (u32, u32) = (1 << 16, 255);
 /// The indices of a node's two interfaces.
 pub const LOOPBACK_INDEX: u32 = 1;
 pub const ETHERNET_INDEX: u32 = 2;
@@ -23,18 +29,22 @@ pub fn is_group(address: IpAddr) -> bool {
     address.is_multicast() || address == Ipv4Addr::BROADCAST || address == BROADCAST
 }
 
-pub fn v4(process: ProcessId) -> Ipv4Addr {
-    Ipv4Addr::from_bits(V4 + process.0)
+pub fn v4(process: ProcessId, generation: u32) -> Ipv4Addr {
+    Ipv4Addr::from_bits(V4 + process.0 + GENERATIONS.0 * (generation % GENERATIONS.1))
 }
 
 pub fn v6(process: ProcessId) -> Ipv6Addr {
     Ipv6Addr::from_bits(V6 + u128::from(process.0))
 }
 
-/// The process that has this address, in a plan of `processes`.
-pub fn owner(address: IpAddr, processes: u32) -> Option<ProcessId> {
+/// The process that has or had this address, in a plan of `processes`. Only containers have more than one.
+pub fn owner(address: IpAddr, processes: u32, is_container: impl FnOnce(ProcessId) -> bool) -> Option<ProcessId> {
     let number = match address.to_canonical() {
-        IpAddr::V4(address) => address.to_bits().checked_sub(V4)?,
+        IpAddr::V4(address) => {
+            let number = address.to_bits().checked_sub(V4).filter(|it| *it < GENERATIONS.0 * GENERATIONS.1)?;
+            let first = number % GENERATIONS.0;
+            if first != number && is_container(ProcessId(first)) { first } else { number }
+        }
         IpAddr::V6(address) => u32::try_from(address.to_bits().checked_sub(V6)?).ok()?,
     };
     (number < processes).then_some(ProcessId(number))

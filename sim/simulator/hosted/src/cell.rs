@@ -2,6 +2,7 @@
 
 use crate::application::Harness;
 use crate::backend::{Backend, executable, function};
+use crate::furnishing::furnish;
 use crate::linux::net::Orphans;
 use crate::linux::tasks::Tasks;
 use crate::linux::{End, Os};
@@ -35,12 +36,21 @@ pub struct Program(pub Arc<Setup>);
 impl Blueprint for Program {
     fn boot(&self, host: &mut dyn Host) -> Result<Box<dyn Cell>, Halt> {
         self.0.install_files(host)?;
+        let container = host.machine().and_then(|machine| machine.container(self.0.me));
+        let setup = match container.map_or(0, |it| it.generation) {
+            0 => Arc::clone(&self.0),
+            generation => Arc::new(self.0.recreated(generation)),
+        };
+        if let Some(container) = container {
+            let furnished = furnish(&setup, host, container.is_recreated);
+            furnished.map_err(|error| Halt::new(format!("cannot make its container: {error}")))?;
+        }
         report_to(host, Report::Started);
         let conditions = host.machine().map(|machine| machine.conditions());
         let shared_at =
             host.machine().and_then(|machine| machine.true_time().filter(|_| machine.conditions().shares_start));
         let boot = Boot {
-            setup: Arc::clone(&self.0),
+            setup,
             seed: host.random(),
             message_bytes: host.message_bytes_max(),
             varies_threads: host.varies_threads(),
@@ -62,7 +72,9 @@ impl Blueprint for Program {
     }
 
     fn initial_files(&self) -> Option<&contract::program::InitialFiles> {
-        Some(&self.0.files)
+        static NONE: contract::program::InitialFiles = contract::program::InitialFiles::new();
+        // `furnish` gives each user of a shared disk its own.
+        Some(if self.0.layout.own_folder().is_some() { &NONE } else { &self.0.files })
     }
 
     fn packet_kind(&self, message: &dyn Payload) -> Option<PacketKind> {
@@ -103,6 +115,7 @@ impl Boot {
         outside.conditions = self.conditions.unwrap_or_default();
         outside.is_simulated = self.conditions.is_some();
         outside.has_tmpfs = outside.is_simulated && self.setup.capabilities.has_tmpfs;
+        outside.layout = Arc::clone(&self.setup.layout);
         let conditions = outside.conditions;
         let harness = |random| Box::new(Harness::new(&self.setup, conditions, random)) as _;
         let mut os = Os::new(&self.setup, outside, self.shared_seed.map(Random), harness);

@@ -15,6 +15,8 @@ mod application;
 mod backend;
 mod bytecode;
 mod cell;
+mod furnishing;
+mod layout;
 mod leftovers;
 #[allow(unsafe_code, reason = "it erases the lifetime of a reference")]
 mod lent;

@@ -3,8 +3,9 @@
 use crate::bytecode::{self, Compiled};
 use crate::leftovers::{self, Leftovers};
 use crate::{root, shortage};
-use contract::program::{Container, Image, Inode};
+use contract::program::{Container, Image, Inode, MountBase};
 use scenario::{Aspect, PROJECT, hash_file, resolve_in};
+use std::borrow::Cow;
 use std::collections::BTreeMap;
 use std::fs::Metadata;
 use std::io;
@@ -20,6 +21,8 @@ const EMPTY: [&str; 8] = ["dev", "dev/shm", "home", "run", "var/lib", "var/log",
 pub(crate) struct Mounts {
     /// Absolute paths of this machine, by their paths on the node.
     sources: BTreeMap<String, PathBuf>,
+    /// The mounts that show a folder of some image, or nothing, by their paths on the node.
+    grafts: BTreeMap<String, Option<(Arc<Image>, String)>>,
     /// What lies below them, in place of this machine's system folders.
     image: Option<Arc<Image>>,
     /// The directories that exist in any case.
@@ -28,7 +31,8 @@ pub(crate) struct Mounts {
     moved: Vec<(String, String)>,
     /// The folder that nodes may change, each in its own overlay.
     writable: Option<&'static str>,
-    leftovers: Option<Leftovers>,
+    /// By the mounts whose old databases are hidden.
+    leftovers: BTreeMap<String, Leftovers>,
     /// A program asks about the same directories many times.
     known: Mutex<BTreeMap<String, Option<Mounted>>>,
 }
@@ -56,17 +60,11 @@ impl Mounts {
         own: &BTreeMap<String, PathBuf>,
         named: &BTreeMap<String, PathBuf>,
     ) -> io::Result<Mounts> {
-        let (sources, moved, known) = Default::default();
+        let (sources, grafts, moved, leftovers, known) = Default::default();
         let empty = EMPTY.map(str::to_owned).into();
-        let mut mounts = Mounts { sources, image: None, empty, moved, writable: None, leftovers: None, known };
-        if let Some(Container { image, folders, .. }) = container {
-            mounts.image = Some(Arc::clone(image));
-            mounts.empty = ["dev", "dev/shm"].map(str::to_owned).into_iter().chain(folders.clone()).collect();
-            mounts.sources = root::moved_files(image);
-            for (target, source) in named {
-                mounts.sources.insert(resolve_in(&image.root, target), std::path::absolute(source)?);
-            }
-            return Ok(mounts);
+        let mut mounts = Mounts { sources, grafts, image: None, empty, moved, writable: None, leftovers, known };
+        if let Some(container) = container {
+            return mounts.add_container(container, named).map(|()| mounts);
         }
         let system = BTreeMap::from(SYSTEM.map(|path| (path.to_owned(), Path::new("/").join(path))));
         let is_replaced = |target: &str| {
@@ -78,6 +76,32 @@ impl Mounts {
             system.iter().chain(own).filter(|(target, source)| !(is_in_place(target, source) && is_replaced(target)));
         kept.chain(named).try_for_each(|(target, source)| mounts.add(target, source))?;
         Ok(mounts)
+    }
+
+    fn add_container(&mut self, container: &Container, named: &BTreeMap<String, PathBuf>) -> io::Result<()> {
+        let Container { image, workdir, mounts, .. } = container;
+        self.image = Some(Arc::clone(image));
+        self.empty = ["dev", "dev/shm", workdir].into_iter().filter(|it| !it.is_empty()).map(str::to_owned).collect();
+        self.sources = root::moved_files(image);
+        for mount in mounts {
+            let target = mount.target.clone();
+            match &mount.base {
+                MountBase::File(source) => _ = self.sources.insert(target, std::path::absolute(source)?),
+                MountBase::Folder(source) => {
+                    self.leftovers.insert(target.clone(), Leftovers::of(&std::path::absolute(source)?));
+                    self.sources.insert(target, std::path::absolute(source)?);
+                }
+                MountBase::Image(image, path) => _ = self.grafts.insert(target, Some((image.clone(), path.clone()))),
+                MountBase::Empty => _ = self.grafts.insert(target, None),
+            }
+        }
+        self.empty.extend(self.grafts.keys().cloned());
+        for (target, source) in named {
+            let target = resolve_in(&image.root, target);
+            self.grafts.remove(&target);
+            self.sources.insert(target, std::path::absolute(source)?);
+        }
+        Ok(())
     }
 
     fn add(&mut self, target: &str, source: &Path) -> io::Result<()> {
@@ -95,7 +119,7 @@ impl Mounts {
     /// Lets nodes change the folder that is mounted as the project, and hides its old databases.
     pub fn mark_project(&mut self) {
         self.writable = Some(PROJECT);
-        self.leftovers = self.sources.get(PROJECT).map(|project| Leftovers::of(project));
+        self.leftovers.extend(self.sources.get(PROJECT).map(|project| (PROJECT.to_owned(), Leftovers::of(project))));
     }
 
     pub fn is_writable(&self, path: &str) -> bool {
@@ -106,9 +130,17 @@ impl Mounts {
         below.is_some_and(|rest| rest.is_empty() || rest.starts_with('/'))
     }
 
-    /// The owner and the mode that the image gives a path, unless something is mounted there.
+    /// The owner and the mode that an image gives a path, if that shows there.
     pub fn image_inode(&self, path: &str) -> Option<Inode> {
-        self.image.as_ref().filter(|_| self.target(path).is_none())?.owners.get(path).copied()
+        let (image, path) = self.in_image(path)?;
+        image.owners.get(&*path).copied()
+    }
+
+    /// The image that shows at a path, and its own name for that.
+    fn in_image<'p>(&self, path: &'p str) -> Option<(&Image, Cow<'p, str>)> {
+        let Some(target) = self.target(path) else { return Some((self.image.as_ref()?, path.into())) };
+        let (image, folder) = self.grafts.get(target)?.as_ref()?;
+        Some((image, [folder, &path[target.len()..]].concat().into()))
     }
 
     /// Where the node has the file with this absolute path of this machine, if it has nothing at that path itself.
@@ -128,8 +160,8 @@ impl Mounts {
 
     /// The database in the project because of which a node does not see this path. One that is mounted itself shows.
     pub fn old_database<'p>(&self, path: &'p str) -> Option<&'p Path> {
-        let leftovers = self.leftovers.as_ref().filter(|_| self.target(path) == Some(PROJECT))?;
-        leftovers.around(path.get(PROJECT.len() + 1..)?.as_ref())
+        let target = self.target(path)?;
+        self.leftovers.get(target)?.around(path.get(target.len() + 1..)?.as_ref())
     }
 
     /// Whether a node does not see this file, because it may hold real secrets. One that is mounted itself shows.
@@ -142,7 +174,7 @@ impl Mounts {
     /// The innermost mount that has this path.
     fn target<'p>(&self, path: &'p str) -> Option<&'p str> {
         let mut target = path;
-        while !self.sources.contains_key(target) {
+        while !self.sources.contains_key(target) && !self.grafts.contains_key(target) {
             target = target.rsplit_once('/')?.0;
         }
         Some(target)
@@ -150,7 +182,7 @@ impl Mounts {
 
     fn source(&self, path: &str) -> Option<PathBuf> {
         let target = self.target(path)?;
-        let source = &self.sources[target];
+        let source = self.sources.get(target)?;
         Some(path.get(target.len() + 1..).map_or_else(|| source.clone(), |below| source.join(below)))
     }
 
@@ -175,12 +207,14 @@ impl Mounts {
         if let Some(mounted) = known().get(path) {
             return mounted.clone();
         }
-        let mounted = match (self.source(path), &self.image) {
-            (Some(source), _) => self.examine(path, source),
-            (None, Some(image)) if !self.is_behind_link(path) => {
-                root::examine(image, path).or_else(|| self.implied_directory(path))
+        let mounted = match self.source(path) {
+            Some(source) => self.examine(path, source),
+            None if self.is_behind_link(path) => None,
+            None if self.grafts.contains_key(path) => Some(Mounted::Directory),
+            None => {
+                let found = self.in_image(path).and_then(|(image, path)| root::examine(image, &path));
+                found.or_else(|| self.implied_directory(path))
             }
-            (None, _) => None,
         };
         known().insert(path.to_owned(), mounted.clone());
         mounted
@@ -252,8 +286,9 @@ impl Mounts {
 
     /// The entries of a directory, in any order.
     pub fn names(&self, directory: &str) -> Vec<String> {
-        let source = self.source(directory).or_else(|| Some(self.image.as_ref()?.root.join(directory)));
-        let is_pinned = self.target(directory).is_none() && self.image.as_ref().is_some_and(|it| it.digest.is_some());
+        let in_image = self.in_image(directory);
+        let is_pinned = in_image.as_ref().is_some_and(|(image, _)| image.digest.is_some());
+        let source = self.source(directory).or_else(|| in_image.map(|(image, path)| image.root.join(&*path)));
         source.iter().filter(|_| !is_pinned).for_each(|source| Aspect::Listing.note(source));
         let entries =
             source.and_then(|source| source.read_dir().inspect_err(shortage::check).ok()).into_iter().flatten();

@@ -63,7 +63,7 @@ fn build_executable(site: &Site<'_>, is_other: bool) -> Result<Arc<dyn Blueprint
     if spec.application.project.is_some() {
         program.mounts.mark_project();
     }
-    let code = Code::Executable(Box::new(program));
+    let code = Code::Executable(Arc::new(program));
     Ok(Arc::new(Program(Arc::new(Setup::new(site, spec.kind, code, executable::CAPABILITIES)?))))
 }
 

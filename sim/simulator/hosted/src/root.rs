@@ -10,7 +10,7 @@ use std::sync::Arc;
 /// The node makes these files itself, as a container's runtime does. Programs may then change them.
 pub const EDITABLE: [&str; 3] = ["etc/hostname", "etc/hosts", "etc/resolv.conf"];
 /// It makes these at each read.
-const GENERATED: [&str; 2] = ["etc/gai.conf", "etc/mtab"];
+const GENERATED: [&str; 3] = [".dockerenv", "etc/gai.conf", "etc/mtab"];
 
 /// The Antithesis SDKs send their assertions to this library if it is there, and the stub in an image drops them.
 const VOIDSTAR: &str = "usr/lib/libvoidstar.so";

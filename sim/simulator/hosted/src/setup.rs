@@ -2,6 +2,7 @@
 
 use crate::addresses;
 use crate::application::shell;
+use crate::layout::Layout;
 use crate::linux::capabilities::Capabilities;
 use crate::mounts::Mounts;
 use crate::volume::Volume;
@@ -17,6 +18,7 @@ use scenario::template::{self, Node};
 use scenario::{Mask, PROJECT, SHELL, Surroundings, resolve_in};
 use std::collections::{BTreeMap, BTreeSet};
 use std::ffi::CString;
+use std::path::PathBuf;
 use std::sync::Arc;
 
 /// With this program, a test template asks for some seconds without faults.
@@ -26,15 +28,18 @@ const STOP_FAULTS: &str = ".stop-faults";
 pub(crate) type Entry = fn(&Setup) -> Result<(), String>;
 
 /// What a node runs.
+#[derive(Clone)]
 pub(crate) enum Code {
     Function(Entry),
-    Executable(Box<Executable>),
+    Executable(Arc<Executable>),
 }
 
 pub(crate) struct Executable {
     /// The path is that on the node, and not on this machine.
     pub path: String,
     pub mounts: Mounts,
+    /// The key `mounts`.
+    named_mounts: BTreeMap<String, PathBuf>,
     /// The numbers of each step, with their bounds.
     pub draws: BTreeMap<String, u64>,
     application: Application,
@@ -56,6 +61,7 @@ impl Executable {
         Ok(Executable {
             path: installation.path,
             mounts: Mounts::new(spec.container.as_ref(), &installation.mounts, &spec.mounts)?,
+            named_mounts: spec.mounts,
             draws: spec.draws,
             application,
             container: spec.container,
@@ -100,6 +106,7 @@ impl Command {
 }
 
 /// All that the plan says about a process. The process reads it across copies, and so must keep no part of it.
+#[derive(Clone)]
 pub(crate) struct Setup {
     pub code: Code,
     pub capabilities: Capabilities,
@@ -108,7 +115,14 @@ pub(crate) struct Setup {
     pub role: &'static str,
     /// The name of its node.
     pub name: String,
+    /// What `hostname` prints.
+    pub hostname: String,
+    /// How often its container has been recreated.
+    pub generation: u32,
+    pub layout: Arc<Layout>,
     pub processes: Vec<plan::Entry>,
+    /// The roles that have an image.
+    pub containers: Vec<&'static str>,
     /// Further host names, each with its role.
     pub aliases: Vec<(String, &'static str)>,
     pub index: usize,
@@ -137,7 +151,11 @@ impl Setup {
             env: Vec::new(),
             files: InitialFiles::new(),
             mask: Mask::of_programs(site.directory),
+            hostname: name.clone(),
+            generation: 0,
+            layout: Arc::default(),
             name,
+            containers: executables(site.directory).filter(|(_, it)| it.container.is_some()).map(|it| it.0).collect(),
             processes: site.directory.entries().to_vec(),
             aliases: aliases(site.directory),
             index: site.index,
@@ -145,10 +163,34 @@ impl Setup {
             defects: site.defects.clone(),
             requests: site.requests,
         };
+        if let Some(Executable { container: Some(container), named_mounts, .. }) = setup.executable() {
+            (setup.layout, setup.hostname) =
+                (Layout::of(container, named_mounts, &setup.name).into(), setup.own_name(0));
+        }
         if let Some(program) = site.directory.program(role) {
             setup.add_program(program)?;
         }
         Ok(setup)
+    }
+
+    fn own_name(&self, generation: u32) -> String {
+        match self.container().and_then(|it| it.hostname.as_deref()) {
+            Some("") => container_id(&self.name, generation),
+            stated => stated.unwrap_or(&self.name).to_owned(),
+        }
+    }
+
+    /// The same node after its container has been recreated this often.
+    pub fn recreated(&self, generation: u32) -> Setup {
+        let mut setup = Setup { generation, hostname: self.own_name(generation), ..self.clone() };
+        let [old, new] = [self, &setup].map(|it| c_string(&format!("HOSTNAME={}", it.hostname)).unwrap_or_default());
+        setup.env.iter_mut().filter(|variable| **variable == old).for_each(|variable| variable.clone_from(&new));
+        setup
+    }
+
+    /// Whether its program is process 1 of a container, and not the child of an init.
+    pub fn is_process_one(&self) -> bool {
+        self.container().is_some_and(|it| !it.has_init) && self.application().is_some_and(|it| it.main != Main::Idle)
     }
 
     /// The files of this machine that the node can read.
@@ -244,8 +286,9 @@ impl Setup {
     fn fill(&self, text: &str) -> Result<String, String> {
         // A node of actors has several processes, and is known by the first.
         let by_node = self.processes.chunk_by(|one, next| (one.role, one.index) == (next.role, next.index));
-        let nodes = Vec::from_iter(by_node.map(|all| Node::new(all[0].role, all[0].index, addresses::v4(all[0].id))));
-        template::fill(text, &Node::new(self.role, self.index, addresses::v4(self.me)), &nodes)
+        let nodes =
+            Vec::from_iter(by_node.map(|all| Node::new(all[0].role, all[0].index, addresses::v4(all[0].id, 0))));
+        template::fill(text, &Node::new(self.role, self.index, addresses::v4(self.me, 0)), &nodes)
     }
 
     /// What the first process runs.
@@ -262,7 +305,7 @@ impl Setup {
         let Some(Executable { search_path, application, container, .. }) = self.executable() else {
             return BTreeMap::new();
         };
-        let mut usual = vec![("HOME", "/"), ("HOSTNAME", &self.name), ("PATH", search_path)];
+        let mut usual = vec![("HOME", "/"), ("HOSTNAME", &self.hostname), ("PATH", search_path)];
         // A crash would discard the buffered lines that explain a failure.
         usual.extend((application.main != Main::Path || container.is_some()).then_some(("PYTHONUNBUFFERED", "1")));
         usual.extend(container.iter().flat_map(|it| &it.env).map(|(name, value)| (&**name, &**value)));
@@ -305,7 +348,7 @@ impl Setup {
             self.env.push(c_string(&format!("{name}={value}"))?);
         }
         for (path, contents) in &program.files {
-            if self.capabilities.has_tmpfs && Volume::of_path(path) == Volume::Memory {
+            if self.capabilities.has_tmpfs && self.container().is_none() && self.layout.volume(path) == Volume::Memory {
                 return Err(format!("/{path} would be lost at each boot: put the file outside /dev/shm"));
             }
             let bytes = match contents {
@@ -332,10 +375,22 @@ impl Setup {
     }
 }
 
-fn aliases(directory: &plan::Directory) -> Vec<(String, &'static str)> {
+fn executables(directory: &plan::Directory) -> impl Iterator<Item = (&'static str, &contract::program::Executable)> {
     let roles = BTreeSet::from_iter(directory.entries().iter().map(|it| it.role));
-    let executables = roles.into_iter().filter_map(|role| Some((role, directory.program(role)?.executable.as_ref()?)));
-    executables.flat_map(|(role, it)| it.aliases.iter().map(move |alias| (alias.clone(), role))).collect()
+    roles.into_iter().filter_map(|role| Some((role, directory.program(role)?.executable.as_deref()?)))
+}
+
+fn aliases(directory: &plan::Directory) -> Vec<(String, &'static str)> {
+    let names = |(role, it): (_, &contract::program::Executable)| {
+        let hostname = it.container.iter().filter_map(|it| it.hostname.clone()).filter(|name| !name.is_empty());
+        Vec::from_iter(it.aliases.iter().cloned().chain(hostname).map(move |alias| (alias, role)))
+    };
+    executables(directory).flat_map(names).collect()
+}
+
+/// The short form, which is Docker's default for a host name.
+pub(crate) fn container_id(node: &str, generation: u32) -> String {
+    format!("{:012x}", xxhash_rust::xxh3::xxh3_64_with_seed(node.as_bytes(), generation.into()) >> 16)
 }
 
 fn c_string(text: &str) -> Result<CString, String> {

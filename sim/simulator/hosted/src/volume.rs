@@ -1,7 +1,6 @@
 //! Which file system of a node a path, an open file or an inode belongs to.
 
 use contract::disk::Storage;
-use contract::machine::SHARED_MEMORY;
 use contract::{File, Host};
 
 /// The simulator's own records in memory have names that begin with this. No program can look them up.
@@ -12,17 +11,11 @@ const IN_MEMORY: u32 = 1 << 30;
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Volume {
     Disk,
-    /// `/dev/shm`.
+    /// `/dev/shm`, and each tmpfs of a container.
     Memory,
 }
 
 impl Volume {
-    /// On a node that has both.
-    pub fn of_path(path: &str) -> Volume {
-        let is_below = path.strip_prefix(SHARED_MEMORY).is_some_and(|rest| rest.is_empty() || rest.starts_with('/'));
-        if is_below || path.starts_with(RECORDS) { Volume::Memory } else { Volume::Disk }
-    }
-
     pub fn of_file(file: File) -> Volume {
         Volume::of_inode(file.0.into())
     }

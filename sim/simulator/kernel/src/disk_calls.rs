@@ -182,7 +182,7 @@ impl ProcessHost<'_> {
         self.disk().write(ino, offset, bytes, doer)?;
         if offset % PAGE + count >= PAGE && grown > 0 {
             let World { nodes, filled_pages, .. } = &mut *self.world;
-            nodes[self.node].disk.share_pages(ino, offset..offset + count, filled_pages);
+            nodes[self.disk_node].disk.share_pages(ino, offset..offset + count, filled_pages);
         }
         if started.is_faulty && count > 0 {
             self.make_phantom(started.about, ino);
@@ -211,10 +211,10 @@ impl ProcessHost<'_> {
 
     /// Other processes can see a shared file between two calls of one handler. This kernel cannot
     /// simulate that, so a handler may change shared files only once and must continue in its
-    /// next event. Returns whether the file is shared.
+    /// next event. Programs hold their disk instead. Returns whether the file is shared.
     #[inline(always)]
     fn change(&mut self, ino: Ino) -> bool {
-        let shared = self.disk().is_shared(ino);
+        let shared = self.disk().is_shared(ino) && !self.world.processes[self.process].is_program;
         if shared {
             self.shared_changes += 1;
             assert!(
@@ -243,7 +243,7 @@ impl ProcessHost<'_> {
     }
 
     pub(crate) fn disk(&mut self) -> &mut FileSystem {
-        &mut self.world.nodes[self.node].disk
+        &mut self.world.nodes[self.disk_node].disk
     }
 
     /// The common part of the calls that change names. A NUL separates two `paths`.

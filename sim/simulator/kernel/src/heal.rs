@@ -100,6 +100,7 @@ impl World {
         // First, because a rollback ends processes, which are then started below.
         self.roll_back(None, target);
         self.lift_quotas(None, target);
+        self.end_late_start(target);
         let processes = Arc::clone(self.topology.on(target));
         let node = &mut self.nodes[target];
         node.disk_faults.end_all();

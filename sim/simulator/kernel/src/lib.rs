@@ -18,6 +18,7 @@
 
 mod bookmarks;
 pub mod clock;
+mod containers;
 mod details;
 pub mod disk;
 mod disk_calls;
@@ -56,6 +57,7 @@ mod sending;
 mod server_starts;
 mod servers;
 pub mod settings;
+mod shared_disks;
 mod span;
 mod start_costs;
 mod start_order;

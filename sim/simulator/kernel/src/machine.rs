@@ -13,7 +13,8 @@ use crate::world::World;
 use contract::cell::Blueprint;
 use contract::disk::Storage;
 use contract::machine::{
-    Attributes, Claim, Conditions, DiskTiming, FaultId, InodeId, InodeMetadata, Machine, OutsideError, Symptom, Update,
+    Attributes, Claim, Conditions, ContainerStatus, DiskTiming, FaultId, InodeId, InodeMetadata, Machine, OutsideError,
+    Symptom, Update,
 };
 use contract::time::nanos;
 use contract::{DiskError, Duration, File, Halt, ProcessId, Time, Wall};
@@ -57,9 +58,9 @@ impl ProcessHost<'_> {
     pub(crate) fn prepare_disk(&mut self, blueprint: &dyn Blueprint) -> Result<(), Halt> {
         let Some(files) = blueprint.initial_files() else { return Ok(()) };
         let World { servers, nodes, .. } = &mut *self.world;
-        let disk = &mut nodes[self.node].disk;
+        let disk = &mut nodes[self.disk_node].disk;
         if disk.is_new()
-            && let Some(template) = servers.as_ref().and_then(|it| it.templates.get(&self.node))
+            && let Some(template) = servers.as_ref().and_then(|it| it.templates.get(&self.disk_node))
         {
             disk.fill_from(template);
         }
@@ -67,8 +68,10 @@ impl ProcessHost<'_> {
     }
 
     fn file_system_of(&mut self, inode: InodeId) -> Option<&mut FileSystem> {
-        let node = &mut self.world.nodes[self.node];
-        if inode.is_in_memory { node.tmpfs.as_mut().map(|tmpfs| &mut tmpfs.files) } else { Some(&mut node.disk) }
+        match inode.is_in_memory {
+            true => self.world.nodes[self.node].tmpfs.as_mut().map(|tmpfs| &mut tmpfs.files),
+            false => Some(self.disk()),
+        }
     }
 
     /// Ends the run before a change of about this many bytes lets a program's files fill the simulator's memory.
@@ -228,6 +231,26 @@ impl Machine for ProcessHost<'_> {
 
     fn bookmark(&self) -> &[u64] {
         self.world.work.bookmarks.latest(self.process)
+    }
+
+    fn container(&self, process: ProcessId) -> Option<ContainerStatus> {
+        self.world.container_status(self.process, process)
+    }
+
+    fn disk_version(&self) -> u64 {
+        self.world.nodes[self.disk_node].disk.changes()
+    }
+
+    fn hold_disk(&mut self) {
+        self.world.hold_disk(self.node);
+    }
+
+    fn publish_locks(&mut self, locks: &[u64]) {
+        self.world.publish_locks(self.process, locks);
+    }
+
+    fn locks_of_others(&self) -> Vec<u64> {
+        self.world.locks_of_others(self.process)
     }
 
     fn claim(&mut self, claim: Claim) {

@@ -137,7 +137,7 @@ impl<'w> Narrator<'_, 'w> {
     fn target(&self, file: File) -> Target {
         let handles = &self.host.world.processes[self.host.process].handles;
         let Some(handle) = handles.get(file.0 as usize).copied().flatten() else { return Target::Closed(file) };
-        self.host.world.nodes[self.host.node].disk.path_of(handle.ino).map_or(Target::Unlinked(file), Target::Path)
+        self.host.world.nodes[self.host.disk_node].disk.path_of(handle.ino).map_or(Target::Unlinked(file), Target::Path)
     }
 }
 
@@ -287,6 +287,21 @@ impl Machine for Narrator<'_, '_> {
     fn bookmark(&self) -> &[u64] {
         self.host.bookmark()
     }
+    fn container(&self, process: ProcessId) -> Option<contract::machine::ContainerStatus> {
+        self.host.container(process)
+    }
+    fn disk_version(&self) -> u64 {
+        self.host.disk_version()
+    }
+    fn hold_disk(&mut self) {
+        self.host.hold_disk();
+    }
+    fn publish_locks(&mut self, locks: &[u64]) {
+        self.host.publish_locks(locks);
+    }
+    fn locks_of_others(&self) -> Vec<u64> {
+        self.host.locks_of_others()
+    }
     fn claim(&mut self, claim: Claim) {
         self.host.claim(claim);
     }
@@ -323,7 +338,7 @@ impl Storage for Narrator<'_, '_> {
         }
     }
     fn open(&mut self, path: &str, mode: Open) -> Result<File, DiskError> {
-        let disk = &self.host.world.nodes[self.host.node].disk;
+        let disk = &self.host.world.nodes[self.host.disk_node].disk;
         let creates = matches!(mode, Open::Create | Open::CreateNew) && disk.resolve(path).is_err();
         self.on_path(if creates { Operation::Create } else { Operation::Open(mode) }, path, |host| {
             host.open(path, mode)

@@ -173,7 +173,7 @@ impl World {
     /// Leaves at most `free` bytes on the disks of a task's nodes. Unless that is permanent, the task finishes by itself.
     pub fn fill_disks(&mut self, task: &Task, free: u64, is_permanent: bool) {
         for node in &task.nodes {
-            let disk = &mut self.nodes[*node].disk;
+            let disk = self.disk_of_mut(*node);
             disk.add_quota(Quota { slot: task.slot, bytes: disk.used().saturating_add(free), is_permanent });
         }
         self.faults.fired(task.slot);
@@ -183,9 +183,8 @@ impl World {
     }
 
     pub(crate) fn lift_quotas(&mut self, slot: Option<usize>, node: NodeId) {
-        let node = &mut self.nodes[node];
-        node.disk.lift_quotas(slot);
-        if let Some(own) = &mut node.unmounted {
+        self.disk_of_mut(node).lift_quotas(slot);
+        if let Some(own) = &mut self.nodes[node].unmounted {
             own.lift_quotas(slot);
         }
     }

@@ -65,10 +65,10 @@ impl World {
 
     /// The changes on a node's disk that no finished sync covers, in the order in which they were made.
     pub fn unsynced(&self, node: NodeId) -> Vec<Unsynced> {
-        let Some(node) = self.nodes.get(node.0 as usize) else { return Vec::new() };
+        let Some(disk) = self.nodes.get(node.0 as usize).map(|_| self.disk_of(node)) else { return Vec::new() };
         let mut all = Vec::new();
-        for (ino, pending) in node.disk.pending() {
-            let path = node.disk.path_of(ino);
+        for (ino, pending) in disk.pending() {
+            let path = disk.path_of(ino);
             for unsynced in pending.iter().filter(|it| !it.is_durable(self.now)) {
                 let (text, bytes) = in_words(unsynced.change());
                 all.push((unsynced.order(), Unsynced { path: path.clone(), bytes, text }));

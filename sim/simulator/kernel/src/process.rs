@@ -31,6 +31,8 @@ pub(crate) struct Handle {
 #[derive(Clone)]
 pub(crate) struct Process {
     pub node: NodeId,
+    /// The node that holds its disk.
+    pub disk_node: NodeId,
     /// Counts its starts; 0 before the first.
     pub incarnation: u32,
     /// The running actor; `None` while it is down.
@@ -69,6 +71,7 @@ impl Process {
     pub fn new(node: NodeId, blueprint: Arc<dyn Blueprint>) -> Process {
         Process {
             node,
+            disk_node: node,
             incarnation: 0,
             cell: None,
             busy_until: 0,

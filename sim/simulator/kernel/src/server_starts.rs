@@ -36,6 +36,9 @@ impl World {
     pub(crate) fn follow_exit(&mut self, process: ProcessId, at: u64, exit: &Fact) {
         let has_started = self.has_started(process, at);
         let node = self.topology.node_of(process);
+        if !HaltCause::CleanExit.is_cause_of(exit) {
+            self.apply_policy(process, exit.text("why").is_some(), has_started, at.max(self.now));
+        }
         let is_stricken = self.faults.active().any(|victims| victims.contains(&node));
         let Some(it) = self.restart_loop(process) else { return };
         let has_talked = std::mem::take(&mut it.has_talked);
@@ -73,17 +76,20 @@ impl World {
         self.notify(process, Notice::FinalCheck);
     }
 
-    /// The servers that are in a restart loop now, each with the number of its consecutive failures.
+    /// The servers that are in a restart loop now or stay down, each with the number of its consecutive failures.
     pub fn restart_loops(&self) -> Vec<(ProcessId, u32)> {
         let all = self.servers.iter().flat_map(|servers| &servers.loops);
-        let failing = all.filter(|(id, it)| it.failures >= ISOLATED_FAILURES && !self.has_stayed_up(**id));
+        let failing = all
+            .filter(|(id, it)| it.failures >= ISOLATED_FAILURES && !self.has_stayed_up(**id) || self.is_given_up(**id));
         failing.map(|(id, it)| (*id, it.failures)).collect()
     }
 
     /// Whether a server has failed, and has not shown since that it can stay up.
     pub fn is_any_server_failing(&self) -> bool {
         let mut all = self.servers.iter().flat_map(|servers| &servers.loops);
-        all.any(|(id, it)| it.failures > 0 && !self.processes[*id].lost && !self.has_stayed_up(*id))
+        all.any(|(id, it)| {
+            (it.failures > 0 || self.is_given_up(*id)) && !self.processes[*id].lost && !self.has_stayed_up(*id)
+        })
     }
 
     fn has_stayed_up(&self, process: ProcessId) -> bool {
@@ -97,7 +103,7 @@ impl World {
 
     /// The files that a node has now, as a template for new disks.
     pub fn disk_template(&self, node: NodeId) -> Arc<FileSystem> {
-        Arc::new(self.nodes[node].disk.to_template())
+        Arc::new(self.disk_of(node).to_template())
     }
 
     /// Moves the date back, at most to 1970. Call it before the first event.

@@ -3,7 +3,9 @@
 //! A start may cost a processor second, and a server with a wrong option would start hundreds of times. But a server may
 //! also fail only until a peer is up or a port is free, so it is never given up. It waits ever longer instead.
 
+use crate::containers::Container;
 use crate::disk::FileSystem;
+use crate::shared_disks::SharedDisk;
 use crate::work::is_success;
 use contract::{Fact, NodeId, ProcessId};
 use std::collections::{BTreeMap, BTreeSet};
@@ -23,6 +25,9 @@ pub type DiskTemplates = BTreeMap<NodeId, Arc<FileSystem>>;
 pub(crate) struct Servers {
     pub templates: DiskTemplates,
     pub start_order: StartOrder,
+    pub containers: BTreeMap<NodeId, Container>,
+    /// By the nodes that hold them.
+    pub disks: BTreeMap<NodeId, SharedDisk>,
     /// Only the servers that back off have an entry.
     pub loops: BTreeMap<ProcessId, RestartLoop>,
     /// The length of the liveness phase, and its end once that is known.
@@ -41,6 +46,12 @@ pub(crate) struct StartOrder {
     pub needs: BTreeMap<NodeId, Vec<NodeId>>,
     /// The nodes that have yet to be healthy, or to end their work.
     pub awaited: BTreeSet<NodeId>,
+    /// The nodes that wait only for the start of others, each with all of those.
+    pub follows: BTreeMap<NodeId, Vec<NodeId>>,
+    /// For how many nanoseconds they let those run first, unless they start late.
+    pub head_start: u64,
+    /// When each of those has first started.
+    pub started: BTreeMap<NodeId, u64>,
 }
 
 /// The consecutive failed starts of one server.

@@ -23,6 +23,7 @@ pub struct ProcessHost<'w> {
     pub(crate) world: &'w mut World,
     pub(crate) process: ProcessId,
     pub(crate) node: NodeId,
+    pub(crate) disk_node: NodeId,
     /// The process's local time: true time of its next effect.
     pub local: u64,
     pub(crate) event: u64,
@@ -66,10 +67,12 @@ impl<'w> ProcessHost<'w> {
         let local = world.now;
         let state = &world.processes[process];
         let (last_now, awaits_crash) = (state.last_now, state.deferred_crash.is_some() | state.has_points);
+        let disk_node = state.disk_node;
         ProcessHost {
             world,
             process,
             node,
+            disk_node,
             local,
             event,
             identity,

@@ -51,12 +51,12 @@ impl World {
 
     /// Whether a node's disk has no unsynced changes, so that a power loss now has only one possible result.
     pub fn is_settled(&self, node: NodeId) -> bool {
-        self.nodes.get(node.0 as usize).is_none_or(|node| node.disk.is_settled(self.now))
+        self.nodes.get(node.0 as usize).is_none_or(|_| self.disk_of(node).is_settled(self.now))
     }
 
     /// Every visible file of a node: path, length in bytes, and whether it is fully synced.
     pub fn files(&self, node: NodeId) -> Vec<(String, u64, bool)> {
-        self.nodes.get(node.0 as usize).map_or_default(|node| node.disk.survey())
+        self.nodes.get(node.0 as usize).map_or_default(|_| self.disk_of(node).survey())
     }
 
     /// The files on a node's disk now, as a `system.files` fact for oracles; `None` for a node without processes.
@@ -76,7 +76,7 @@ impl World {
 
     /// Like [`World::read_file`], up to `most` bytes. A sparse file may be larger than any memory.
     pub fn read_file_start(&self, node: NodeId, path: &str, most: usize) -> Option<Vec<u8>> {
-        let disk = &self.nodes.get(node.0 as usize)?.disk;
+        let disk = self.nodes.get(node.0 as usize).map(|_| self.disk_of(node))?;
         let ino = disk.resolve(path).ok()?;
         let mut bytes = vec![0; disk.len(ino).ok()?.min(most)];
         disk.read(ino, 0, &mut bytes).ok()?;

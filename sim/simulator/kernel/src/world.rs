@@ -476,7 +476,7 @@ impl World {
         state.mailbox.clear();
         state.wake_at = None;
         state.deferred_crash = None;
-        let node = &mut self.nodes[state.node];
+        let node = &mut self.nodes[state.disk_node];
         for handle in state.handles.drain(..).flatten() {
             node.disk.unpin(handle.ino);
             if handle.locked {
@@ -486,7 +486,7 @@ impl World {
     }
 
     fn boot(&mut self, process: ProcessId, after: u32) {
-        if self.waits_for_others(self.processes[process].node) {
+        if self.waits_for_others(self.processes[process].node) || self.is_given_up(process) {
             return;
         }
         let state = &self.processes[process];
@@ -495,7 +495,8 @@ impl World {
         if state.is_up() || state.lost || state.incarnation != after || node.absent || node.held {
             return;
         }
-        let earliest = node.paused_until.max(node.off_until).max(state.busy_until).max(self.now);
+        let turn = if after == 0 { self.first_start_time(state.node) } else { 0 };
+        let earliest = node.paused_until.max(node.off_until).max(state.busy_until).max(self.now).max(turn);
         let not_before = self.start_time(process, earliest);
         if not_before > self.now {
             return self.queue.push(not_before, Event::Boot { process, after });
@@ -527,6 +528,7 @@ impl World {
         let record = Record::of_process(What::Boot, process, incarnation);
         let event = self.trace.push(self.now, Record { digest: identity.0, ..record });
         self.add_fact(process, self.now, event, Fact::new("system.boot"));
+        self.start_container(process, event);
         let mut host = ProcessHost::new(self, process, event, identity);
         let result = host.prepare_disk(&*blueprint).and_then(|()| host.run(|host| blueprint.boot(host)));
         let local = host.end();

@@ -64,6 +64,7 @@ pub use mask::Mask;
 pub use preparation::cache::fuzz_setup_cache;
 pub use programs::child_time::ChildTime;
 pub use programs::contacts::Contact;
+pub use programs::developer_files::is_tracked;
 pub use programs::error_exits::ErrorExit;
 pub use programs::excerpts::{Head, Tail};
 pub use programs::host_inputs::{Aspect, HostInput, hash_file, note_unrecorded_input};

@@ -152,6 +152,9 @@ fn local(run: &Run, window: &Window, first: &Event, affected: &[&Event]) -> Stri
     use FaultKind as F;
     let whom = run.place(first);
     match window.fault() {
+        _ if matches!(window.kind, crate::model::WindowKind::Fault(_, Some(kernel::FaultVariant::LateStart))) => {
+            return format!("kept the program of {whom} from starting for {}", rounded(window.to - window.from));
+        }
         Some(F::Pause | F::Zombie) => return format!("stopped {whom} for {}", rounded(window.to - window.from)),
         Some(F::SlowMachine) => return format!("slowed {whom} down for {}", rounded(window.to - window.from)),
         Some(F::ClockSkew | F::ClockDrift | F::ClockJump | F::ClockFreeze | F::LeapSecond) => {

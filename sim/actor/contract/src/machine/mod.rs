@@ -70,6 +70,16 @@ pub trait Machine {
     fn set_bookmark(&mut self, numbers: &[u64]);
     /// The numbers of the latest bookmark; none before the first.
     fn bookmark(&self) -> &[u64];
+    /// What this node's name server and the node itself know about a container; `None` for any other node.
+    fn container(&self, process: ProcessId) -> Option<ContainerStatus>;
+    /// A number that grows whenever any node changes this node's disk.
+    fn disk_version(&self) -> u64;
+    /// Lets the other users of this node's disk wait until its changes so far have happened, since a crash may undo them.
+    fn hold_disk(&mut self);
+    /// Replaces the locks that this incarnation has on files of a shared disk. Only programs know what they mean.
+    fn publish_locks(&mut self, locks: &[u64]);
+    /// What the other running users of the disk have published.
+    fn locks_of_others(&self) -> Vec<u64>;
     /// Records something about this node for the rest of the run.
     fn claim(&mut self, claim: Claim);
     /// The nodes that have made a claim, in the order in which they did.
@@ -92,6 +102,19 @@ pub trait Machine {
     }
 }
 
+/// See [`Machine::container`].
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct ContainerStatus {
+    /// How often it has been recreated.
+    pub generation: u32,
+    /// Whether its running incarnation is the first since then.
+    pub is_recreated: bool,
+    /// Whether its names resolve.
+    pub is_started: bool,
+    /// Whether its program has done its work in the set-up, and does not run again.
+    pub is_finished: bool,
+}
+
 /// What the simulated Linux of one node tells those of the others.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 #[non_exhaustive]
@@ -106,6 +129,8 @@ pub enum Claim {
     SetupComplete,
     /// It has tried to connect to this node.
     CallerOf(ProcessId),
+    /// A program has bound a Unix socket to this inode of a shared disk.
+    Socket(u64),
 }
 
 /// How an outside service fails.

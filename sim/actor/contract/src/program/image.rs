@@ -1,5 +1,6 @@
 //! A role's own root file system, and how its program starts there.
 
+use crate::time::Duration;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 use std::path::PathBuf;
@@ -30,6 +31,8 @@ pub struct Image {
     pub health: Vec<String>,
     /// The keys of `Volumes`.
     pub volumes: Vec<String>,
+    /// `created`, in seconds since 1970.
+    pub created: Option<i64>,
     /// What the unpacked tree cannot keep without privileges, by paths without a leading slash.
     pub owners: BTreeMap<String, Inode>,
 }
@@ -65,10 +68,59 @@ pub struct Container {
     pub env: BTreeMap<String, String>,
     /// The working directory.
     pub workdir: String,
-    /// The folders that exist even if the image lacks them.
-    pub folders: Vec<String>,
+    /// Its volumes, bind mounts and tmpfs mounts, each before those inside it.
+    pub mounts: Vec<Mount>,
+    /// The first of the roles whose nodes share its disk, if they have a volume in common.
+    pub shared_disk: Option<&'static str>,
+    /// Whether only its mounts can be written.
+    pub is_read_only: bool,
+    /// Whether an init is process 1, in place of its program.
+    pub has_init: bool,
+    /// Its host name, unless that is the name of its node. An empty one stands for its id.
+    pub hostname: Option<String>,
+    /// The soft limit on the descriptors of a process, unless it is the usual one.
+    pub open_files: Option<u64>,
     /// The signal of a planned stop.
     pub stop_signal: i32,
+    /// The time from that signal to the kill.
+    pub stop_grace: Duration,
     /// Whether it has `/bin/sh`.
     pub has_shell: bool,
+}
+
+/// A part of a container's tree that `rename` cannot leave, and that is no part of its own layer.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Mount {
+    /// Its path in the container.
+    pub target: String,
+    /// What it has before any program changes it.
+    pub base: MountBase,
+    /// Where changes go.
+    pub backing: Backing,
+    /// Whether changes fail with `EROFS`.
+    pub is_read_only: bool,
+}
+
+/// What a [`Mount`] begins with.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum MountBase {
+    /// An empty folder.
+    Empty,
+    /// A folder of this machine, without the databases that a developer has left in it.
+    Folder(PathBuf),
+    /// A file of this machine.
+    File(PathBuf),
+    /// What an image has at this path.
+    Image(Arc<Image>, String),
+}
+
+/// Where a [`Mount`] keeps its changes.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum Backing {
+    /// In memory, until the container stops.
+    Memory,
+    /// On the disk, for this node alone.
+    Own,
+    /// At this path of a shared disk.
+    Shared(String),
 }

@@ -8,8 +8,8 @@ mod test_template;
 
 pub use application::{Application, FIRST_STEP_ID, FinalCheck, Main, OutsideService, QUIET, Ticks, WORKING};
 pub use checkpoints::Checkpoints;
-pub use image::{Container, Image, Inode};
-pub use start::{HEALTHY, Start};
+pub use image::{Backing, Container, Image, Inode, Mount, MountBase};
+pub use start::{HEALTHY, RECREATED, Start};
 pub use test_template::{Script, ScriptKind, TestTemplate};
 
 use crate::plan::{Core, Role, RoleKind};

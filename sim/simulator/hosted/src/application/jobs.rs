@@ -135,7 +135,9 @@ impl Jobs {
 impl Jobs {
     /// Returns the node's own program, if it has one.
     pub fn boot(&mut self, cx: &mut Context<'_>) -> Option<Command> {
-        let has_program = matches!(cx.application().main, Main::Path | Main::Command(_));
+        let is_finished = cx.setup.container().and_then(|_| cx.linux.outside().container(cx.setup.me));
+        let is_finished = is_finished.is_some_and(|it| it.is_finished);
+        let has_program = matches!(cx.application().main, Main::Path | Main::Command(_)) && !is_finished;
         if health::is_awaited(cx) {
             self.schedule_health_check(cx, Some(Checks::default()));
         } else if cx.application().takes_steps() {

@@ -67,10 +67,14 @@ pub(super) fn examine_last_line(cx: &mut Context<'_>, line: &str, exit: Exit, is
 pub(super) fn fail(cx: &mut Context<'_>, is_job: bool) {
     let name = cx.missing.of(is_job).take().unwrap_or_default();
     cx.report(Report::MissingFile(&name));
-    let message = format!(
-        "the program misses a library or a command, `{name}`: \
-         add its folder to `mounts`, and to `env.LD_LIBRARY_PATH` or `env.PATH`"
-    );
+    let remedy = match cx.setup.container() {
+        Some(_) if is_job && cx.setup.health().is_some() => {
+            "add it to the image, or keep it out of `health` and checks"
+        }
+        Some(_) => "add it to the image",
+        None => "add its folder to `mounts`, and to `env.LD_LIBRARY_PATH` or `env.PATH`",
+    };
+    let message = format!("the program misses a library or a command, `{name}`: {remedy}");
     let caught = endings::with_output(cx, message);
     blame::fail(&mut cx.linux, Blame::Program, caught);
 }

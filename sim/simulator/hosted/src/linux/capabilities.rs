@@ -3,6 +3,7 @@
 use contract::Duration;
 use std::ops::Range;
 
+#[derive(Clone)]
 pub(crate) struct Capabilities {
     /// The program can start processes, and each ends with its last thread.
     pub has_processes: bool,

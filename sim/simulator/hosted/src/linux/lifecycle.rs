@@ -2,14 +2,15 @@
 
 use super::call::{Reply, Stop, Wait, errno, exceed};
 use super::pending::Signals;
-use super::process::{Exit, INIT, Process, State};
+use super::process::{Arguments, Exit, INIT, Process, State};
 use super::threads::ThreadId;
 use super::{Observation, Os};
 use crate::abi::plain::zeroed;
 use crate::abi::process::{ChildReport, ChildWait, ProcessCall};
+use crate::abi::remote::RemoteMemory;
 use crate::setup::Command;
 use contract::plan::RoleKind;
-use std::sync::Arc;
+use std::sync::{Arc, Weak};
 
 /// The most calls of `fork` and `execve` since a node started. A script that runs `sleep 1` for hours stays below it.
 const STARTED_MAX: u32 = 100_000;
@@ -32,6 +33,13 @@ impl Os {
         Ok(thread)
     }
 
+    /// Notes that a process has a copy of its parent's memory.
+    pub fn move_arguments(&mut self, process: u32, memory: Weak<dyn RemoteMemory>) {
+        if let Ok(Process { arguments: Some(arguments), .. }) = self.processes.find_mut(process) {
+            arguments.memory = memory;
+        }
+    }
+
     /// Counts a `fork` or an `execve`. Each takes about a millisecond of real time, and none of virtual time.
     pub fn count_start(&mut self) -> Result<(), Stop> {
         self.processes.started += 1;
@@ -42,7 +50,7 @@ impl Os {
     }
 
     /// The part of `execve` that does not concern memory.
-    pub fn replace_program(&mut self, command: Command, started_as: &str) {
+    pub fn replace_program(&mut self, command: Command, started_as: &str, arguments: Arguments) {
         let id = self.process().id;
         for thread in Vec::from_iter(self.threads.of(id)) {
             if thread != self.threads.current {
@@ -53,7 +61,7 @@ impl Os {
         self.threads.running_mut().signals.stack = None;
         self.close_on_exec();
         let process = self.process_mut();
-        process.started_as = started_as.into();
+        (process.started_as, process.arguments) = (started_as.into(), Some(arguments));
         process.signals.forget_handlers();
         process.credentials.execute();
         (process.command, process.has_executed) = (Arc::new(command), true);
@@ -61,17 +69,18 @@ impl Os {
     }
 
     /// Ends the current process. The node ends with the first one, unless that has left a daemon behind.
-    /// A planned stop waits for all of them.
+    /// A planned stop waits for all of them. A container ends with its first process in any case.
     pub(super) fn exit(&mut self, exit: Exit) {
         let Process { id, parent, is_auxiliary, .. } = *self.process();
         self.observe(Observation::Exiting { process: id, parent, is_auxiliary, exit });
         if self.end.is_some() {
             return;
         }
+        let is_container = self.setup.container().is_some();
         let leaves_daemon = exit == Exit::Code(0) && self.setup.kind == RoleKind::System;
         let is_first = id == self.threads.first_number;
         let is_last = self.processes.living().filter(|process| !process.is_auxiliary).count() == 1;
-        if !is_auxiliary && (is_first && !leaves_daemon && !self.is_terminating() || is_last) {
+        if !is_auxiliary && (is_first && (is_container || !leaves_daemon && !self.is_terminating()) || is_last) {
             let has_unfinished_child = self.has_unfinished_child();
             return self.observe(Observation::ProgramExited { exit, has_unfinished_child });
         } else if is_first && let Some(termination) = &mut self.termination {
@@ -93,7 +102,7 @@ impl Os {
         for orphan in self.processes.iter_mut().filter(|process| process.parent == id) {
             orphan.parent = heir;
             match orphan.state {
-                State::Zombie(_) if heir == INIT => orphan.state = State::Reaped,
+                State::Zombie(_) if heir == INIT && !self.setup.is_process_one() => orphan.state = State::Reaped,
                 State::Zombie(exit) => signals.push((heir, orphan.exit_signal(exit))),
                 _ => {}
             }
@@ -116,7 +125,7 @@ impl Os {
             ProcessCall::SetGroup { process, group } => return self.set_group(process, group),
             ProcessCall::Option(option) => return self.process_option(option),
             ProcessCall::Id => own,
-            ProcessCall::Parent => self.process().parent,
+            ProcessCall::Parent => self.process().shown_parent(),
             ProcessCall::Group { process } => self.processes.find(process)?.group,
             ProcessCall::Session { process } => self.processes.find(process)?.session,
             ProcessCall::WatchParent { signal } => {

@@ -60,7 +60,7 @@ pub use endings::End;
 pub use files::{encoding, mapped, mounted, overlay, robust};
 pub use ids::{Handle, SocketId};
 pub(crate) use observer::{Flow, IoError, Observation, Observer, Problem, Response, SocketEvent, Transfer};
-pub(crate) use process::{Exit, Process};
+pub(crate) use process::{Arguments, Exit, Process};
 pub(crate) use time::READING_NANOS;
 
 /// This explanation gets a line of its own, because the first line of a failure is its signature in stored files.
@@ -132,7 +132,7 @@ impl Os {
         let mut threads = Threads::default();
         threads.has_priorities = preemption.has_priorities();
         let quirks = waiting::Quirks::draw(Random(seeds.bits()));
-        let first_id = process::draw_first_id(shared.as_mut().unwrap_or(&mut seeds));
+        let first_id = process::draw_first_id(setup, shared.as_mut().unwrap_or(&mut seeds));
         threads.first_number = first_id;
         let pauses = if setup.capabilities.has_processes { outside.conditions.preemptions } else { 0 };
         let mut os = Os {
@@ -183,6 +183,9 @@ impl Os {
         self.outside.begin(now, &input);
         self.follow_shared_start(matches!(&input, Input::Packet { packet, .. } if packet.has_data()));
         self.net.begin_turn();
+        if self.outside.layout.own_folder().is_some() {
+            self.catch_up_with_disk();
+        }
         self.diagnostics.is_traced = self.outside.is_traced(&self.setup.name);
         self.pace.begin_turn(now, matches!(input, Input::Packet { .. }), self.outside.is_simulated);
         match input {
@@ -246,6 +249,9 @@ impl Os {
     pub fn conclude(&mut self) -> bool {
         self.spend_readings();
         self.pace.end_turn(self.outside.now);
+        if self.outside.layout.own_folder().is_some() {
+            self.hand_disk_over();
+        }
         if let Some(End::Succeeded | End::Failed(_)) = self.end {
             self.close_all();
             self.changed.clear();

@@ -6,16 +6,21 @@ use super::credentials::Credentials;
 use super::descriptors::Table;
 use super::files::Location;
 use super::pending::{QUEUED_MAX, Signals};
+use crate::abi::remote::RemoteMemory;
 use crate::abi::signal::SignalInfo;
 use crate::abi::{STACK, THREADS_MAX};
 use crate::outside::Random;
 use crate::setup::{Command, Setup};
 use contract::Time;
 use libc::{RLIM_INFINITY, rlimit};
-use std::sync::Arc;
+use std::sync::{Arc, Weak};
 
 /// The parent of the first process, and of orphans.
 pub const INIT: u32 = 1;
+/// The parent of a container's process 1, and of what is executed beside it. Programs see it as 0.
+pub const OUTSIDE: u32 = u32::MAX;
+/// Docker's init starts its child with this id, as a rule.
+const CHILD_OF_INIT: u32 = 7;
 const USUAL_FIRST_ID: u32 = 100;
 /// The number of ids that the first process can have.
 const FIRST_IDS: usize = 30_000;
@@ -50,8 +55,17 @@ pub(crate) struct Process {
     pub switches: Switches,
     /// Whether it descends from a process that the observer has started beside the node's own program.
     pub is_auxiliary: bool,
+    /// Where its arguments are in its memory, if a loader has put them there. A program may write a title over them.
+    pub arguments: Option<Arguments>,
     /// When a thread of its executable has last run.
     pub ran_at: Time,
+}
+
+/// The texts of the arguments, and then those of the variables.
+#[derive(Clone)]
+pub(crate) struct Arguments {
+    pub memory: Weak<dyn RemoteMemory>,
+    pub address: usize,
 }
 
 /// The attributes that `prctl` turns on and off.
@@ -64,8 +78,13 @@ pub(crate) struct Switches {
 }
 
 /// Half of all starts get the same id, as in a container. So a stale pid file sometimes names its reader.
-pub fn draw_first_id(random: &mut Random) -> u32 {
-    if random.one_in(2) { USUAL_FIRST_ID } else { USUAL_FIRST_ID + random.below(FIRST_IDS) as u32 }
+pub fn draw_first_id(setup: &Setup, random: &mut Random) -> u32 {
+    match setup.container() {
+        Some(_) if setup.is_process_one() => INIT,
+        Some(_) => CHILD_OF_INIT,
+        None if random.one_in(2) => USUAL_FIRST_ID,
+        None => USUAL_FIRST_ID + random.below(FIRST_IDS) as u32,
+    }
 }
 
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -96,6 +115,9 @@ impl Process {
     fn new(setup: &Setup, id: u32) -> Process {
         let mut limits = [rlimit { rlim_cur: RLIM_INFINITY, rlim_max: RLIM_INFINITY }; _];
         limits[libc::RLIMIT_NOFILE as usize] = DESCRIPTORS;
+        if let Some(most) = setup.container().and_then(|it| it.open_files) {
+            limits[libc::RLIMIT_NOFILE as usize].rlim_cur = most.min(DESCRIPTORS.rlim_max);
+        }
         limits[libc::RLIMIT_STACK as usize].rlim_cur = STACK.len() as u64;
         for (resource, most) in [(libc::RLIMIT_NPROC, THREADS_MAX), (libc::RLIMIT_SIGPENDING, QUEUED_MAX)] {
             limits[resource as usize] = rlimit { rlim_cur: most as u64, rlim_max: most as u64 };
@@ -103,7 +125,7 @@ impl Process {
         let command = Arc::new(setup.command());
         Process {
             id,
-            parent: INIT,
+            parent: if setup.is_process_one() { OUTSIDE } else { INIT },
             group: id,
             session: id,
             state: State::Living,
@@ -115,6 +137,7 @@ impl Process {
             descriptors: Table::default(),
             working: Location { path: setup.working_directory().to_owned(), is_removed: false },
             is_auxiliary: false,
+            arguments: None,
             ran_at: Time::ZERO,
             umask: 0o022,
             signals: Signals::default(),
@@ -123,6 +146,11 @@ impl Process {
             unreported: None,
             switches: Switches::default(),
         }
+    }
+
+    /// What `getppid` returns.
+    pub fn shown_parent(&self) -> u32 {
+        if self.parent == OUTSIDE { 0 } else { self.parent }
     }
 
     /// The name of its executable, without the folder.
@@ -193,6 +221,7 @@ impl Processes {
             signals: own.signals.for_child(),
             command: Arc::clone(&own.command),
             started_as: Arc::clone(&own.started_as),
+            arguments: own.arguments.clone(),
             descriptors: own.descriptors.clone(),
             working: own.working.clone(),
             credentials: own.credentials.clone(),
@@ -271,7 +300,7 @@ impl Os {
     pub(super) fn selected(&self, selector: i32) -> impl Iterator<Item = &Process> {
         self.processes.iter().filter(move |process| match selector {
             0 => process.group == self.process().group,
-            -1 => process.id != self.process().id,
+            -1 => process.id != self.process().id && process.id != INIT,
             1.. => process.id == selector as u32,
             _ => process.group == selector.unsigned_abs(),
         })

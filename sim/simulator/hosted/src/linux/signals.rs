@@ -72,6 +72,12 @@ impl Os {
             SignalCall::Send { signal: ..0 | 65.., .. } => return errno(libc::EINVAL),
             SignalCall::Send { to: Receiver::Processes(to @ 1..), signal, .. }
                 if self.with_observer(|it, linux| it.takes_signal(linux, to as u32, signal)) == Some(true) => {}
+            // A container's init passes signals on.
+            SignalCall::Send { to: Receiver::Processes(1), signal, .. }
+                if self.setup.container().is_some_and(|it| it.has_init) =>
+            {
+                self.signal_from_init(self.threads.first_number, signal);
+            }
             SignalCall::Send { to, signal, info } => self.kill(to, signal, info.map(In::read).transpose()?)?,
             SignalCall::Pause => return Err(Stop::Wait { on: Wait::Time, until: None }),
             SignalCall::Alarm { seconds } => {
@@ -166,7 +172,8 @@ impl Os {
 
     /// Sends a signal as a service manager that runs as root would.
     pub(super) fn signal_from_init(&mut self, process: u32, signal: i32) {
-        let info = SignalInfo { signal, code: libc::SI_USER, process: INIT, ..SignalInfo::default() };
+        let sender = if self.setup.is_process_one() { 0 } else { INIT };
+        let info = SignalInfo { signal, code: libc::SI_USER, process: sender, ..SignalInfo::default() };
         self.within(process, |os| os.send_signal(info, ThreadId::default()));
     }
 
@@ -281,6 +288,8 @@ impl Os {
         match self.process().signals.action(signal).handler {
             SIG_IGN => {}
             SIG_DFL if IGNORED.contains(&signal) => {}
+            // pid_namespaces(7): process 1 gets only the signals that it handles. glibc's `abort` then ends it otherwise.
+            SIG_DFL if self.process().id == INIT && signal != libc::SIGABRT && !FAULTS.contains(&signal) => {}
             SIG_DFL if STOPPING.contains(&signal) => self.stop_process(signal),
             // Any other signal ends a stopped process only when it continues.
             SIG_DFL if self.process().is_stopped && signal != libc::SIGKILL => {

@@ -79,7 +79,7 @@ impl Os {
             }
             field
         };
-        let nodename = field(&self.setup.name);
+        let nodename = field(&self.setup.hostname);
         libc::utsname {
             sysname: field("Linux"),
             nodename,

@@ -1,8 +1,9 @@
-//! Decides which processes get `SIGTERM` in a planned stop. An image may name another signal in its place.
+//! Decides which processes get `SIGTERM` in a planned stop. In a container that is only the first, and its image may name
+//! another signal.
 //!
 //! Heroku, and systemd by default, signal every process of a service. Docker signals only the first. So a server behind
-//! a shell relies on the former, and one that stops its own workers in order relies on the latter. To suit both, the
-//! first process gets the signal, and any other gets it only if nobody is left who would pass it on.
+//! a shell relies on the former, and one that stops its own workers in order relies on the latter. To suit both on other
+//! nodes, the first process gets the signal, and any other gets it only if nobody is left who would pass it on.
 
 use super::Os;
 use super::call::Wait;
@@ -41,9 +42,12 @@ impl Os {
 
     /// Whether a process of the node's own program would outlive `SIGTERM`.
     pub(super) fn intercepts_sigterm(&self) -> bool {
-        self.processes
-            .living()
-            .any(|process| !process.is_auxiliary && self.intercepts(process, self.setup.stop_signal()))
+        let is_container = self.setup.container().is_some();
+        let gets_it = |it: &&Process| if is_container { it.id == self.threads.first_number } else { !it.is_auxiliary };
+        let outlives = |it: &Process| {
+            it.id == INIT && self.threads.of(INIT).next().is_some() || self.intercepts(it, self.setup.stop_signal())
+        };
+        self.processes.living().filter(gets_it).any(outlives)
     }
 
     /// Notes that the current process has been sent a signal.
@@ -71,13 +75,19 @@ impl Os {
         let daemons = daemons.map(|it| it.id).collect();
         let (signalled, managers) = Default::default();
         self.termination = Some(Termination { signalled, managers, daemons, due: self.outside.now });
+        if self.setup.container().is_some() {
+            return self.signal_from_init(first, self.setup.stop_signal());
+        }
         // A shell with a trap has yet to show what it does.
         self.spread_sigterm(|_, process| process.parent == INIT);
     }
 
     #[inline]
     pub(super) fn termination_due(&self) -> Option<Time> {
-        self.termination.as_ref().filter(|_| self.threads.count() > 0).map(|it| it.due)
+        self.termination
+            .as_ref()
+            .filter(|_| self.threads.count() > 0 && self.setup.container().is_none())
+            .map(|it| it.due)
     }
 
     #[inline]

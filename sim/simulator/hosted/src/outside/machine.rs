@@ -1,7 +1,7 @@
 //! What only a simulated host has: its machine, the faults behind errors, and the monitor of the run.
 
 use super::{Answer, Entry, Outside};
-use contract::machine::{Claim, FaultId, Machine, Symptom};
+use contract::machine::{Claim, ContainerStatus, FaultId, Machine, Symptom};
 use contract::{DiskError, Duration, Host, NodeId, ProcessId};
 use scenario::{Monitor, Report};
 
@@ -59,6 +59,16 @@ impl Outside {
     pub fn claimants(&mut self, claim: Claim) -> Vec<ProcessId> {
         let ids = self.ask_machine_for_list(|it| it.claimants(claim).iter().map(|id| id.0.into()).collect());
         ids.into_iter().map(|id| ProcessId(id as u32)).collect()
+    }
+
+    /// See [`Machine::container`].
+    pub fn container(&mut self, process: ProcessId) -> Option<ContainerStatus> {
+        let pack = |it: ContainerStatus| {
+            u64::from(it.generation) << 3 | u64::from(it.is_started) << 2 | u64::from(it.is_finished) << 1 | 1
+        };
+        let bits = self.ask_machine(|machine| machine.container(process).map_or(0, pack));
+        let (generation, is_started, is_finished) = ((bits >> 3) as u32, bits & 4 != 0, bits & 2 != 0);
+        (bits != 0).then_some(ContainerStatus { generation, is_started, is_finished, is_recreated: false })
     }
 
     /// See [`Machine::fault_behind`].

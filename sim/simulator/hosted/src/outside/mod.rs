@@ -4,6 +4,7 @@
 
 mod machine;
 
+use crate::layout::Layout;
 use crate::lent::Lent;
 use crate::packet::{Body, Packet};
 use crate::volume::{Volume, on_file};
@@ -179,6 +180,7 @@ pub struct Outside {
     pub is_simulated: bool,
     /// Whether `/dev/shm` is in memory.
     pub has_tmpfs: bool,
+    pub layout: Arc<Layout>,
     pub timing: DiskTiming,
     /// The time of deferred disk calls, for which the running thread has yet to wait.
     pub owed: Duration,
@@ -218,6 +220,7 @@ impl Outside {
             conditions: Conditions::default(),
             is_simulated: false,
             has_tmpfs: false,
+            layout: Arc::default(),
             timing: DiskTiming::Blocking,
             owed: Duration::ZERO,
             sent: 0,
@@ -407,7 +410,7 @@ impl Outside {
     }
 
     pub fn volume(&self, path: &str) -> Volume {
-        if self.has_tmpfs { Volume::of_path(path) } else { Volume::Disk }
+        if self.has_tmpfs { self.layout.volume(path) } else { Volume::Disk }
     }
 
     pub fn space_of(&mut self, volume: Volume) -> Result<Space, DiskError> {
@@ -445,19 +448,20 @@ impl Outside {
         if self.volume(path) == Volume::Memory {
             return Ok(());
         }
-        let simulated = self.with_machine(|machine| machine.keep_names(path));
+        let stored = self.layout.stored(path);
+        let simulated = self.with_machine(|machine| machine.keep_names(&stored));
         simulated.unwrap_or_else(|| self.sync_dir(path.rsplit_once('/').map_or_default(|(directory, _)| directory)))
     }
 
-    /// Calls the file system that has `path`.
+    /// Calls the file system that has `path`, with its own name for that.
     fn done(
         &mut self,
         path: &str,
         request: impl Hash,
-        act: impl FnOnce(&mut dyn Storage) -> Result<(), DiskError>,
+        act: impl FnOnce(&mut dyn Storage, &str) -> Result<(), DiskError>,
     ) -> Result<(), DiskError> {
-        let volume = self.volume(path);
-        self.number(request, |host| act(volume.storage(host)).map(|()| 0)).map(drop)
+        let (volume, path) = (self.volume(path), &*self.layout.stored(path));
+        self.number(request, |host| act(volume.storage(host), path).map(|()| 0)).map(drop)
     }
 }
 
@@ -465,7 +469,7 @@ type Answered = Result<Answer, DiskError>;
 
 impl Storage for Outside {
     fn open(&mut self, path: &str, mode: Open) -> Result<File, DiskError> {
-        let volume = self.volume(path);
+        let (volume, path) = (self.volume(path), &*self.layout.stored(path));
         let opened =
             self.number((path, mode as u8), |host| volume.storage(host).open(path, mode).map(|file| file.0.into()));
         opened.map(|number| File(volume.base() + number as u32))
@@ -520,31 +524,33 @@ impl Storage for Outside {
         self.number(file, |host| on_file(host, file, |disk, file| disk.sync(file)).and(Ok(0))).map(drop)
     }
     fn sync_dir(&mut self, path: &str) -> Result<(), DiskError> {
-        self.done(path, path, |disk| disk.sync_dir(path))
+        self.done(path, path, |disk, path| disk.sync_dir(path))
     }
     fn rename(&mut self, from: &str, to: &str) -> Result<(), DiskError> {
-        self.done(to, (from, to), |disk| disk.rename(from, to))
+        let from = &*self.layout.stored(from);
+        self.done(to, (from, to), |disk, to| disk.rename(from, to))
     }
     fn link(&mut self, existing: &str, to: &str) -> Result<(), DiskError> {
-        self.done(to, (existing, to), |disk| disk.link(existing, to))
+        let existing = &*self.layout.stored(existing);
+        self.done(to, (existing, to), |disk, to| disk.link(existing, to))
     }
     fn unlink(&mut self, path: &str) -> Result<(), DiskError> {
-        self.done(path, path, |disk| disk.unlink(path))
+        self.done(path, path, |disk, path| disk.unlink(path))
     }
     fn mkdir(&mut self, path: &str) -> Result<(), DiskError> {
-        self.done(path, path, |disk| disk.mkdir(path))
+        self.done(path, path, |disk, path| disk.mkdir(path))
     }
     fn rmdir(&mut self, path: &str) -> Result<(), DiskError> {
-        self.done(path, path, |disk| disk.rmdir(path))
+        self.done(path, path, |disk, path| disk.rmdir(path))
     }
     fn list(&mut self, path: &str) -> Result<Vec<String>, DiskError> {
-        let volume = self.volume(path);
+        let (volume, path) = (self.volume(path), &*self.layout.stored(path));
         let answer = self.ask(path, |host| volume.storage(host).list(path).map(|names| Answer::Names(names.into())));
         let Answer::Names(names) = answer? else { diverge() };
         Ok(names.to_vec())
     }
     fn stat(&mut self, path: &str) -> Result<Stat, DiskError> {
-        let volume = self.volume(path);
+        let (volume, path) = (self.volume(path), &*self.layout.stored(path));
         let Answer::Stat(stat) = self.ask(path, |host| volume.storage(host).stat(path).map(Answer::Stat))? else {
             diverge()
         };

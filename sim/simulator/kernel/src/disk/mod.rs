@@ -191,6 +191,16 @@ impl FileSystem {
         self.changes
     }
 
+    /// When its latest change takes effect.
+    pub(crate) fn last_stamp(&self) -> u64 {
+        self.last_stamp
+    }
+
+    /// Tells the other users of a shared disk that a crash may have undone changes.
+    pub(crate) fn count_undoing(&mut self) {
+        self.changes += 1;
+    }
+
     /// Length of a file.
     pub fn len(&self, ino: Ino) -> Result<usize, DiskError> {
         self.file(ino).map(Image::len)

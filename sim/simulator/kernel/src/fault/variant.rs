@@ -38,10 +38,19 @@ variants! {
     Inbound(OneWayPartition, "inbound"): "a node can send, but receives nothing",
     Outbound(OneWayPartition, "outbound"): "a node can receive, but what it sends is lost",
     DnsFailure(Partition, "dns_failure"): "a node's name lookups fail, while its links work",
-    Sigterm(ProcessCrash, "sigterm"): "a process is asked to stop, and is killed unless it does within 10 s",
+    Sigterm(ProcessCrash, "sigterm"): "a process is asked to stop, and is killed unless it does within its grace period",
     Unreachable(Partition, "unreachable"): "a node is cut off, and connections to it fail with EHOSTUNREACH",
     Stays(VersionSkew, "stays"): "a node runs another build for good, and the other targets follow when the faults end",
     Child(ProcessCrash, "child"): "only the child process that ran last is killed, if the program has any",
+    Recreate(ProcessCrash, "recreate"): "a container is stopped and replaced; only its volumes stay, and its address changes",
+    LateStart(Pause, "late_start"): "a container's program first starts late, while those that await only its start go on",
+}
+
+impl FaultVariant {
+    /// Whether it has an effect only on a role with an image.
+    pub fn needs_container(self) -> bool {
+        matches!(self, FaultVariant::Recreate | FaultVariant::LateStart)
+    }
 }
 
 impl FaultKind {

@@ -53,7 +53,7 @@ impl World {
         if !self.work.aims_faults || fault.kind.family() != Family::Storage || occurrence.lasts.is_multiple_of(4) {
             return 0;
         }
-        let changes = self.slots[occurrence.slot].targets.iter().map(|node| self.nodes[*node].disk.changes());
+        let changes = self.slots[occurrence.slot].targets.iter().map(|node| self.disk_of(*node).changes());
         changes.max().unwrap_or(0) / 2
     }
 }

@@ -173,6 +173,9 @@ impl World {
         if self.slots[slot].injects(FaultKind::PowerLoss) {
             self.lose_power(slot, self.topology.node_of(victim), down_for);
         } else if self.is_sigterm(slot) {
+            if self.is_variant(slot, FaultVariant::Recreate) && self.processes[victim].is_up() {
+                self.recreate(self.topology.node_of(victim));
+            }
             self.terminate(slot, victim, down_for);
         } else {
             self.kill(slot, victim, down_for);
@@ -180,10 +183,10 @@ impl World {
     }
 
     fn is_sigterm(&self, slot: usize) -> bool {
-        self.is_variant(slot, FaultVariant::Sigterm)
+        self.is_variant(slot, FaultVariant::Sigterm) || self.is_variant(slot, FaultVariant::Recreate)
     }
 
-    fn is_variant(&self, slot: usize, variant: FaultVariant) -> bool {
+    pub(super) fn is_variant(&self, slot: usize, variant: FaultVariant) -> bool {
         self.slots[slot].fault().is_some_and(|fault| fault.variant == Some(variant))
     }
 

@@ -124,13 +124,13 @@ impl World {
     pub(super) fn corrupt_at_rest(&mut self, fault: &Fault, occurrence: &mut Occurrence) {
         let Occurrence { slot, target, .. } = *occurrence;
         let identity = Identity(occurrence.rng.next_u64());
-        let key = self.fault_key(slot) as usize;
-        for ino in self.nodes[target].disk.files() {
+        let (key, owner) = (self.fault_key(slot) as usize, self.disk_node(target));
+        for ino in self.disk_of(target).files() {
             let bits = |nth| self.draw.slot_bits(identity.then(Step::Disk, ino, nth), key);
             if !hits(bits(0), fault.chance_ppm) {
                 continue;
             }
-            let disk = &mut self.nodes[target].disk;
+            let disk = &mut self.nodes[owner].disk;
             let (place, what) = match fault.kind {
                 FaultKind::BitRot => (disk.rot(ino, [bits(1), bits(2)], slot, self.now), "a bit flips in byte"),
                 _ => (disk.spoil(ino, bits(1), slot, self.now), "a sector becomes unreadable at byte"),
@@ -138,7 +138,7 @@ impl World {
             let Some(place) = place else { continue };
             self.faults.record_damage(target);
             if self.trace.narrates() {
-                let path = self.nodes[target].disk.path_of(ino).unwrap_or_default();
+                let path = self.disk_of(target).path_of(ino).unwrap_or_default();
                 self.remark(format!("{what} {place} of {path}"));
             }
         }
@@ -316,7 +316,7 @@ impl ProcessHost<'_> {
     /// Checks a read for corruption at rest. An unreadable sector fails it; a flipped bit does not.
     #[cold]
     pub(crate) fn check_corruption(&mut self, ino: Ino, range: Range<usize>) -> Result<(), DiskError> {
-        let blemishes: Vec<_> = self.world.nodes[self.node].disk.blemishes(ino, range).collect();
+        let blemishes: Vec<_> = self.world.nodes[self.disk_node].disk.blemishes(ino, range).collect();
         let fails = blemishes.iter().any(|blemish| blemish.unreadable);
         for blemish in blemishes {
             // A read that fails returns no bytes, so flipped bits have no effect on it.
@@ -333,7 +333,7 @@ impl ProcessHost<'_> {
     pub(crate) fn damage(&mut self, what: impl FnOnce(&FileSystem) -> String) {
         self.world.faults.record_damage(self.node);
         if self.world.trace.narrates() {
-            let text = what(&self.world.nodes[self.node].disk);
+            let text = what(&self.world.nodes[self.disk_node].disk);
             self.world.remark(text);
         }
     }

@@ -25,11 +25,10 @@ use crate::clock;
 use crate::disk_fault::DiskEffect;
 use crate::draw::{StreamFor, index, within};
 use crate::event::Event;
-use crate::fault::{Fault, FaultKind, FaultVariant, Scope, SlotKind};
+use crate::fault::{Family, Fault, FaultKind, FaultVariant, Scope, SlotKind};
 use crate::net::LinkEffect;
 use crate::note::Note;
 use crate::operator::Task;
-use crate::process::GRACE;
 use crate::span::FOREVER;
 use crate::trace::{Record, What};
 use crate::world::World;
@@ -84,6 +83,9 @@ impl World {
     pub(crate) fn schedule_first_occurrences(&mut self) {
         for (slot, spec) in Arc::clone(&self.slots).iter().enumerate() {
             if spec.targets.is_empty() || spec.limit == 0 {
+                continue;
+            } else if self.is_variant(slot, FaultVariant::LateStart) {
+                self.schedule_occurrence(slot, 0);
                 continue;
             } else if spec.aims_at_points() || spec.is_long() {
                 self.watch_points(slot);
@@ -146,7 +148,7 @@ impl World {
                 SlotKind::Action { .. } => self.begin_action(occurrence),
             }
         }
-        if number < spec.limit {
+        if number < spec.limit && !self.is_variant(slot, FaultVariant::LateStart) {
             // A fault that waits for a fact is armed before its victim is back, to catch the first fact
             // after the restart.
             let wait = if awaits_fact { gap.max(lasts.saturating_sub(1)) } else { lasts + gap };
@@ -160,12 +162,13 @@ impl World {
         let is_eligible = |node: NodeId| match fault.kind {
             FaultKind::NodeJoin => self.nodes[node].absent,
             FaultKind::NodeLeave => self.topology.on(node).iter().any(|process| !self.processes[*process].lost),
-            _ => self.nodes[node].disk.changes() >= least_changes,
+            _ if fault.variant == Some(FaultVariant::LateStart) => self.has_program(node),
+            _ => self.has_program(node) && self.disk_of(node).changes() >= least_changes,
         };
         occurrence.target = self.or_next(occurrence.target, &self.slots[occurrence.slot].targets, is_eligible);
         let victims = match fault.kind {
             FaultKind::Swizzle => self.swizzle(fault, &mut occurrence),
-            _ => self.victims(&occurrence),
+            _ => self.with_users_of_disks(fault, self.victims(&occurrence)),
         };
         self.record_begin(&occurrence, &victims);
         for target in victims {
@@ -175,17 +178,33 @@ impl World {
         self.queue.push(self.now + occurrence.lasts, Event::EndOccurrence(occurrence.slot as u32));
     }
 
+    /// Damage at rest is done once, and every user then finds it.
+    fn with_users_of_disks(&self, fault: &Fault, mut victims: Vec<NodeId>) -> Vec<NodeId> {
+        let is_at_rest = matches!(fault.kind, FaultKind::BitRot | FaultKind::LatentError);
+        if fault.kind.family() == Family::Storage && !is_at_rest && !fault.kind.is_crash() {
+            for user in Vec::from_iter(victims.iter().flat_map(|victim| self.on_same_machine(*victim))) {
+                if !victims.contains(&user) {
+                    victims.push(user);
+                }
+            }
+        }
+        victims
+    }
+
     /// Begins an occurrence of a slot that has no schedule. A crash hits `victim` at once.
-    fn begin_unscheduled(&mut self, mut occurrence: Occurrence, number: u32, victim: ProcessId) {
+    fn begin_unscheduled(&mut self, occurrence: Occurrence, number: u32, victim: ProcessId) {
         let Occurrence { slot, target, lasts, .. } = occurrence;
         let slots = Arc::clone(&self.slots);
         let fault = slots[slot].fault().expect("every action has a schedule");
         self.faults.begin_numbered(slot, number);
-        self.record_begin(&occurrence, &[target]);
+        let victims = self.with_users_of_disks(fault, vec![target]);
+        self.record_begin(&occurrence, &victims);
         if fault.kind.is_crash() {
             self.hit(slot, victim, lasts);
         } else {
-            self.strike(fault, &mut occurrence);
+            for target in victims {
+                self.strike(fault, &mut Occurrence { target, ..occurrence.clone() });
+            }
         }
         self.queue.push(self.now + lasts, Event::EndOccurrence(slot as u32));
     }
@@ -209,7 +228,8 @@ impl World {
         let nodes = self.victims(&occurrence);
         self.record_begin(&occurrence, &nodes);
         let Occurrence { slot, lasts, rng, .. } = occurrence;
-        self.assign(Task { slot, nodes, lasts, grace: GRACE, rng });
+        let grace = nodes.iter().map(|node| contract::time::nanos(self.grace_of(*node))).max().unwrap_or(0);
+        self.assign(Task { slot, nodes, lasts, grace, rng });
     }
 
     fn record_begin(&mut self, occurrence: &Occurrence, victims: &[NodeId]) {
@@ -309,7 +329,10 @@ impl World {
                 self.partition(fault, occurrence);
             }
             FaultVariant::DnsFailure => {} // Each lookup asks whether its node is a victim.
-            FaultVariant::Sigterm | FaultVariant::Child => self.inject_crash(fault, occurrence),
+            FaultVariant::Sigterm | FaultVariant::Child | FaultVariant::Recreate => {
+                self.inject_crash(fault, occurrence)
+            }
+            FaultVariant::LateStart => self.start_late(occurrence.slot, occurrence.target, occurrence.lasts),
             FaultVariant::Stays => self.change_builds(occurrence.slot, occurrence.target),
         }
     }

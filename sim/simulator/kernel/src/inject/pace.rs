@@ -6,7 +6,7 @@
 
 use crate::draw::{Identity, Purpose, within};
 use crate::event::Event;
-use crate::fault::FaultKind;
+use crate::fault::{FaultKind, FaultVariant};
 use crate::work::is_success;
 use crate::world::World;
 use contract::history::{COMPLETE, INVOKE, Outcome};
@@ -78,7 +78,8 @@ impl World {
     /// Holds a fault back if the system has yet to serve, and returns whether it did.
     pub(super) fn hold_fault(&mut self, slot: usize) -> bool {
         // The system may need an action of the operator, or a node that joins, before it can serve.
-        let can_wait = self.slots[slot].fault().is_some_and(|fault| fault.kind != FaultKind::NodeJoin);
+        let can_wait = self.slots[slot].fault().is_some_and(|fault| fault.kind != FaultKind::NodeJoin)
+            && !self.is_variant(slot, FaultVariant::LateStart);
         let Some(held) = self.work.held_faults.as_mut().filter(|_| can_wait) else { return false };
         held.push(slot);
         true

@@ -97,7 +97,7 @@ impl World {
         trail.enter(process.incarnation);
         trail.count(kind, self.now);
         let said;
-        let disk = &self.nodes[process.node].disk;
+        let disk = &self.nodes[process.disk_node].disk;
         let deed = match object {
             Object::Message(to, message) => {
                 said = text::of_message(&*process.blueprint, to, message);
@@ -193,7 +193,7 @@ impl World {
         });
         if let (Some(points), [_, _, ..]) = (&self.work.points, &slots[..]) {
             let bits = points.choice.bits(sighting) >> 32;
-            let prefers_power = bits.is_multiple_of(SILENT) && self.nodes[node].disk.is_settled(stamp);
+            let prefers_power = bits.is_multiple_of(SILENT) && self.disk_of(node).is_settled(stamp);
             let first = (bits / SILENT) as usize % slots.len();
             slots.rotate_left(first);
             slots.sort_by_key(|slot| cuts_power(slot) != prefers_power);

@@ -5,7 +5,7 @@ use crate::draw::{Identity, Step, StreamFor};
 use crate::event::{Event, Message};
 use crate::impacts::Impact;
 use crate::note::Note;
-use crate::process::{GRACE, KILLED, PlannedStop, Users};
+use crate::process::{KILLED, PlannedStop, Users};
 use crate::queue::Revision;
 use crate::span::FOREVER;
 use crate::trace::{Record, What};
@@ -47,7 +47,8 @@ impl World {
 
     /// Asks a process to stop. One that does not listen dies at once, as it does of `SIGTERM`.
     pub(super) fn terminate(&mut self, slot: usize, victim: ProcessId, lasts: u64) {
-        if self.ask_to_stop(victim, slot, PlannedStop { reason: "stop", grace: GRACE, down_for: Some(lasts) }) {
+        let grace = nanos(self.grace_of(self.topology.node_of(victim)));
+        if self.ask_to_stop(victim, slot, PlannedStop { reason: "stop", grace, down_for: Some(lasts) }) {
             self.note_crash(slot, victim);
             self.keep_down(victim, lasts);
         } else {
@@ -201,7 +202,8 @@ impl World {
         self.lose(&message);
         let Message { from, to, identity, payload, .. } = message;
         let state = &self.processes[to];
-        if state.incarnation == 0 || state.lost || self.nodes[state.node].off {
+        let is_late = || self.container(state.node).is_some_and(|it| it.late_until > 0);
+        if state.incarnation == 0 && !is_late() || state.lost || self.nodes[state.node].off {
             return;
         }
         let Some(payload) = state.blueprint.answer_while_down(payload) else { return };
@@ -229,8 +231,12 @@ impl World {
         }
         state.busy_until = now;
         state.hung_until = now;
-        self.nodes[state.node].disk.cut(victim, now);
-        if let Some(tmpfs) = &mut self.nodes[state.node].tmpfs {
+        let node = state.node;
+        self.nodes[state.disk_node].disk.cut(victim, now);
+        if self.shares_disk(node) {
+            self.disk_of_mut(node).count_undoing();
+        }
+        if let Some(tmpfs) = &mut self.nodes[node].tmpfs {
             tmpfs.files.cut(victim, now);
         }
         if self.facts.cut(victim, now) {
@@ -248,8 +254,11 @@ impl World {
     pub(super) fn lose_host(&mut self, slot: usize, target: NodeId, lasts: u64) {
         let fired_before = self.faults.counts()[slot].fired;
         self.lose_power(slot, target, lasts);
+        if self.has_spared_disk(target) {
+            return;
+        }
         let fresh = self.empty_disk();
-        let gone = std::mem::replace(&mut self.nodes[target].disk, fresh);
+        let gone = std::mem::replace(self.disk_of_mut(target), fresh);
         if !gone.is_new() {
             // A node that is already off loses its data all the same.
             if self.faults.counts()[slot].fired == fired_before {
@@ -271,7 +280,7 @@ impl World {
         // What survives is drawn from a stream of its own, apart from the occurrence's other draws.
         let owner = LOSS_STREAM | (target.0 & 0xfff) << 18 | self.faults.occurrence(slot);
         let mut rng = self.occurrence_stream(slot, owner);
-        for &process in Arc::clone(self.topology.on(target)).iter() {
+        for process in self.processes_of_machine(target) {
             if self.processes[process].is_up() {
                 self.note_crash(slot, process);
             }
@@ -281,17 +290,26 @@ impl World {
         }
     }
 
-    /// Ends all processes on a node and decides what its disk keeps. Returns whether this had any effect.
+    fn processes_of_machine(&self, node: NodeId) -> Vec<ProcessId> {
+        self.on_same_machine(node).into_iter().flat_map(|node| self.topology.on(node).iter().copied()).collect()
+    }
+
+    /// Ends all processes on a node's machine and decides what its disk keeps. Returns whether this had any effect.
     fn switch_off(&mut self, target: NodeId, lasts: u64, rng: &mut ChaCha8Rng) -> bool {
-        let all = Arc::clone(self.topology.on(target));
+        let all = self.processes_of_machine(target);
         let anyone_up = all.iter().any(|process| self.processes[*process].is_up());
-        for &process in all.iter() {
+        for process in all {
             let still_down_for = self.lifecycles[process].down_until.saturating_sub(self.now);
             self.end_silently(process, "power", lasts.max(still_down_for));
         }
-        let node = &mut self.nodes[target];
-        node.off = true;
-        node.off_until = self.now + lasts;
+        for node in self.on_same_machine(target) {
+            (self.nodes[node].off, self.nodes[node].off_until) = (true, self.now + lasts);
+        }
+        if self.has_spared_disk(target) {
+            return anyone_up;
+        }
+        let owner = self.disk_node(target);
+        let node = &mut self.nodes[owner];
         let loss = if self.trace.narrates() {
             let (loss, discarded) = node.disk.narrated_power_loss(self.now, rng);
             self.narrate(self.trace.events(), Note::PowerLoss { node: target, counts: loss.clone(), discarded });
@@ -324,14 +342,15 @@ impl World {
 
     /// Keeps a node from running, without its programs being told.
     pub(crate) fn suspend(&mut self, target: NodeId, lasts: u64) {
-        let now = self.now;
+        // Other users of a disk may have seen the changes of the running handler, so the pause begins after that.
+        let (now, may_interrupt) = (self.now, !self.shares_disk(target));
         let node = &mut self.nodes[target];
         // Overlapping pauses add up.
         let lasts = lasts.min(FOREVER.saturating_sub(node.paused_until));
         node.paused_until = node.paused_until.max(now) + lasts;
         for &process in Arc::clone(self.topology.on(target)).iter() {
             let state = &mut self.processes[process];
-            let inside_a_span = state.busy_until > now;
+            let inside_a_span = state.busy_until > now && may_interrupt;
             if inside_a_span && state.is_program {
                 let (span, delay) = (Time(now)..=Time(state.busy_until), Duration::from_nanos(lasts));
                 self.work.interruptions.push(Interruption { process, span, delay });
@@ -390,9 +409,9 @@ impl World {
     pub(crate) fn shift_effects(&mut self, process: ProcessId, by: i64) {
         let now = self.now;
         let moved = |time: u64| time.saturating_add_signed(by).max(now);
-        let node = &mut self.nodes[self.topology.node_of(process)];
-        node.disk.shift(process, now, by);
-        if let Some(tmpfs) = &mut node.tmpfs {
+        let node = self.topology.node_of(process);
+        self.disk_of_mut(node).shift(process, now, by);
+        if let Some(tmpfs) = &mut self.nodes[node].tmpfs {
             tmpfs.files.shift(process, now, by);
         }
         self.queue.revise(|time, event| match event {

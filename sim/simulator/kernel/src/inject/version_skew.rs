@@ -2,7 +2,7 @@
 
 use crate::event::Message;
 use crate::fault::{FaultKind, FaultVariant};
-use crate::process::{GRACE, OtherBuild, PlannedStop};
+use crate::process::{OtherBuild, PlannedStop};
 use crate::world::World;
 use contract::cell::Blueprint;
 use contract::report::PacketKind;
@@ -80,9 +80,10 @@ impl World {
     }
 
     fn restart_changed(&mut self, slot: usize, target: NodeId, reason: &'static str) {
+        let grace = contract::time::nanos(self.grace_of(target));
         for &process in Arc::clone(self.topology.on(target)).iter() {
             let is_changed = self.processes[process].is_up() && self.plan.other_builds.contains_key(&process);
-            if is_changed && !self.ask_to_stop(process, slot, PlannedStop { reason, grace: GRACE, down_for: None }) {
+            if is_changed && !self.ask_to_stop(process, slot, PlannedStop { reason, grace, down_for: None }) {
                 self.faults.fired(slot);
                 let wait = self.restart_wait(process);
                 self.end(process, reason, wait);

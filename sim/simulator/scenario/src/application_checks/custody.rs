@@ -14,6 +14,7 @@ use crate::application_readers::wire::confirmation::{Answer, Language};
 use crate::file::Scenario;
 use crate::programs::node_logs::node_of;
 use contract::plan::{Plan, RoleKind};
+use contract::program::RECREATED;
 use contract::{HaltCause, Observed, ProcessId, Time};
 use kernel::{Interruption, World};
 use std::collections::{BTreeMap, BTreeSet};
@@ -46,6 +47,8 @@ struct Exit {
     is_power_loss: bool,
     /// Whether its program has exited with 0.
     is_clean: bool,
+    /// Whether a new container has then taken its place.
+    is_recreation: bool,
 }
 
 /// What the messages with an id say about its loss.
@@ -104,7 +107,12 @@ impl Custody {
                 at: seen.at,
                 is_power_loss,
                 is_clean: HaltCause::CleanExit.is_cause_of(&seen.mark),
+                is_recreation: false,
             });
+        } else if seen.mark.kind == RECREATED
+            && let Some(exit) = self.nodes.get_mut(&seen.process).and_then(|node| node.exits.last_mut())
+        {
+            exit.is_recreation = true;
         }
     }
 
@@ -142,6 +150,7 @@ impl Custody {
             let is_blind = || handovers.by_id.values().flatten().all(|it| it.to != **store);
             let trail = self.trail(id, handovers);
             trail.requests_to(**store).any(|it| self.loss_of(it).is_some())
+                || node.exits.iter().any(|exit| exit.at > sent && exit.is_recreation)
                 || node.exits.last().is_some_and(|exit| exit.at > sent) && is_blind()
         };
         Some(self.nodes.iter().filter(|(_, node)| node.may_lose_data).find(may_have_lost)?.1.role)
@@ -305,7 +314,11 @@ impl Trail<'_> {
     /// No evidence names anyone.
     fn dead_end(&self, last: ProcessId) -> Option<Account> {
         let (name, at) = (&self.custody.nodes[&last].name, self.requests_to(last).find_map(confirmed_at)?);
-        let sentence = format!("{name} was the last to get {}, at {at}; no message shows who has lost it", self.id);
+        let recreation = self.custody.nodes[&last].exits.iter().find(|exit| exit.at >= at && exit.is_recreation);
+        let rest = recreation.map_or("; no message shows who has lost it".to_owned(), |exit| {
+            format!(", and was recreated at {}, which keeps only its volumes", exit.at)
+        });
+        let sentence = format!("{name} was the last to get {}, at {at}{rest}", self.id);
         Some(Account { role: None, sentence, remedy: None })
     }
 
@@ -316,7 +329,11 @@ impl Trail<'_> {
 
 impl Exit {
     fn verb(self) -> &'static str {
-        if self.is_power_loss { "lost its power" } else { "ended" }
+        match self {
+            Exit { is_power_loss: true, .. } => "lost its power",
+            Exit { is_recreation: true, .. } => "was recreated",
+            _ => "ended",
+        }
     }
 }
 

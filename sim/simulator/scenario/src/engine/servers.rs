@@ -7,6 +7,9 @@ use crate::failure::blame::Blame;
 use crate::failure::panics::{Caught, Interruption, Unwound};
 use contract::plan::PlanError;
 
+/// Unless a fault delays it, a server runs this long before those that await only its start.
+const HEAD_START: contract::Duration = contract::Duration::from_secs(2);
+
 impl Engine {
     /// Ends a run in which a program waits for actors to accept a connection. The stall would look like its own bug.
     pub(super) fn refuse_calls_to_actors(&mut self) -> Result<(), Box<Unwound>> {
@@ -32,8 +35,12 @@ impl Engine {
         }
         if scenario.has_ordered_start() {
             world.order_starts(&scenario.nodes_where(|group, _| group.is_executable_server()), scenario.start_needs());
+            world.follow_starts(scenario.start_follows(), HEAD_START);
         }
-        match scenario.prepare(&drawn.knobs) {
+        let prepared = scenario.prepare(&drawn.knobs);
+        let finished = prepared.iter().flatten().flat_map(|it| it.finished.iter().copied());
+        scenario.place_containers(world, &Vec::from_iter(finished), false);
+        match prepared {
             Ok(None) => {}
             Ok(Some(prepared)) => {
                 world.set_disk_templates(prepared.disks.clone());

@@ -16,11 +16,14 @@ const PATH: &str = "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin
 /// The names of Linux's signals on x86-64, from number 1 on.
 const SIGNALS: &str = "HUP INT QUIT ILL TRAP ABRT BUS FPE KILL USR1 SEGV USR2 PIPE ALRM TERM STKFLT CHLD CONT STOP TSTP \
     TTIN TTOU URG XCPU XFSZ VTALRM PROF WINCH IO PWR SYS";
+const STOP_GRACE: contract::Duration = contract::Duration::from_secs(10);
 const SIGRTMIN: i32 = 34;
 
 /// Rejects the keys that need an image, in a table without one.
 pub(super) fn refuse_keys(section: &Section<'_>) {
-    for key in ["other_image", "user", "workdir", "stop_signal", "volumes"] {
+    for key in
+        "other_image user workdir stop_signal stop_grace init hostname volumes tmpfs read_only open_files".split(' ')
+    {
         if let Some(place) = section.key_place(key) {
             reject(section, format!("`{key}` is only for an image"), place, "add `image`, or remove this key");
         }
@@ -52,14 +55,27 @@ pub(super) fn read(section: &Section<'_>, key: &str, options: &ProgramOptions, b
     let mut env = BTreeMap::from([("HOME".to_owned(), home), ("PATH".to_owned(), PATH.to_owned())]);
     env.extend(image.env.iter().filter_map(|it| it.split_once('=')).map(|(name, it)| (name.into(), it.into())));
     let workdir = resolve_in(&image.root, options.workdir.as_ref().unwrap_or(&image.workdir));
-    let volumes = image.volumes.iter().chain(options.volumes.iter().flatten());
-    let folders = volumes.map(|it| resolve_in(&image.root, it)).chain([workdir.clone()]);
+    let is_plain =
+        |name: &String| name.len() <= 64 && name.chars().all(|c| c.is_ascii_alphanumeric() || "_-.".contains(c));
+    if let Some(name) = options.hostname.as_ref().filter(|name| !is_plain(name)) {
+        refuse(
+            "hostname",
+            format!("{name:?} cannot be the name of a host"),
+            "use up to 64 letters, digits, `.`, `-` and `_`",
+        );
+    }
     Some(Container {
         entry: entry(section, &image),
         owner,
         groups,
         env,
-        folders: folders.filter(|it| !it.is_empty()).collect(),
+        mounts: super::volumes::read(section, &image, bases),
+        shared_disk: None,
+        is_read_only: options.read_only == Some(true),
+        has_init: options.init == Some(true),
+        hostname: options.hostname.clone(),
+        open_files: options.open_files,
+        stop_grace: options.stop_grace.unwrap_or(STOP_GRACE),
         workdir,
         stop_signal: stop_signal?,
         has_shell: has_shell(&image),

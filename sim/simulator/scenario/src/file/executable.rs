@@ -137,7 +137,8 @@ pub(super) fn read(
     }
     if RUNS.iter().all(|key| section.get(key).is_none()) {
         let keys = ["mounts", "draws", "core", "setup", "timeout", "depends_on", "health", "once", "aliases"];
-        let declarations = ["already_accepted", "expires", "durable", "restart", "before_start"];
+        let declarations =
+            ["already_accepted", "expires", "durable", "restart", "before_start", "starts_after", "run_once"];
         for key in ["other_path", "other_command"].into_iter().chain(keys).chain(declarations) {
             if let Some(place) = section.key_place(key) {
                 reject(section, format!("`{key}` is only for an executable"), place, "add `path`, or remove this key");

@@ -144,6 +144,10 @@ impl Key {
             "already_accepted" => ("a status or a list of them".to_owned(), "409".to_owned()),
             "restart" => (words, "\"always\"".to_owned()),
             "before_start" => (words, "\"rm -f server.lock\"".to_owned()),
+            "compose" => ("a path or a list of them".to_owned(), "\"compose.yaml\"".to_owned()),
+            "stand_ins" => (words, "{ \"db/password.txt\" = \"invented\" }".to_owned()),
+            "run_once" => ("a command or a list of them".to_owned(), "\"./manage.py migrate\"".to_owned()),
+            "volumes" | "tmpfs" => ("a path or a list of them".to_owned(), "[\"/data\"]".to_owned()),
             "dotenv" => (words, "{ API_KEY = \"invented\" }".to_owned()),
             _ => (words, example),
         }

@@ -9,6 +9,7 @@ mod allowed;
 pub(crate) mod application;
 mod call;
 mod changes;
+pub mod compose;
 pub(crate) mod container;
 mod date;
 pub mod dotenv;
@@ -38,6 +39,7 @@ mod test_template;
 #[cfg(test)]
 mod tests;
 pub(crate) mod value;
+mod volumes;
 pub mod write;
 
 pub use crate::file::diagnostic::{Diagnostic, FileErrors};

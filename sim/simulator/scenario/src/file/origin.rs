@@ -17,7 +17,7 @@ use xxhash_rust::xxh3::xxh3_64_with_seed;
 
 pub(super) const KEY: &str = "shrunk_from";
 /// The keys that only the user's scenario may have.
-const INHERITED: [&str; 6] = ["program", "project", "env", "dotenv", "secrets", "like"];
+const INHERITED: [&str; 8] = ["program", "compose", "stand_ins", "project", "env", "dotenv", "secrets", "like"];
 
 /// The scenario that the file names with this file's changes, and the position of the key that names it.
 pub(super) fn parse(

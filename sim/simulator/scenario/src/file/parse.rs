@@ -1,5 +1,6 @@
 //! Parses TOML into a scenario. Every error has a position, and one pass finds as many errors as possible.
 
+use crate::file::compose::Expansion;
 use crate::file::diagnostic::{Diagnostic, FileErrors, Sink, unknown};
 use crate::file::fork::{self, Fork};
 use crate::file::keys::{self, NODES_MAX};
@@ -35,11 +36,28 @@ pub fn parse(path: &str, source: &str, registry: &Registry) -> Result<(Scenario,
     if like::is_one(table.get_ref()) {
         return like::parse(path, source, table.get_ref(), registry);
     }
-    let registry = super::executable::with_roles(registry, table.get_ref());
-    let top = Section::top(table.get_ref(), keys::TOP, &sink, &registry);
-    let scenario = read(path, source, table.get_ref(), &top);
+    let expansion = Expansion::of(path, source, table.get_ref()).map_err(|error| wrong(vec![error]))?;
+    let table = match &expansion {
+        Some(expansion) => expansion.beneath(table.into_inner()),
+        None => table.into_inner(),
+    };
+    let registry = super::executable::with_roles(registry, &table);
+    let top = Section::top(&table, keys::TOP, &sink, &registry);
+    let mut scenario = read(path, source, &table, &top);
     let nodes = top.key_place("nodes").unwrap_or(0..0);
-    let errors = sink.into_sorted();
+    if let Some(place) = top.key_place("stand_ins").filter(|_| expansion.is_none()) {
+        top.push(
+            "`stand_ins` is only for `compose`".to_owned(),
+            place,
+            "here",
+            Some("write `files` instead".to_owned()),
+        );
+    }
+    let mut errors = sink.into_sorted();
+    if let Some(expansion) = &expansion {
+        errors.iter_mut().for_each(|error| expansion.locate(error));
+        expansion.complete(&mut scenario);
+    }
     if errors.is_empty() { Ok((scenario, nodes)) } else { Err(wrong(errors)) }
 }
 
@@ -61,6 +79,7 @@ fn read(path: &str, source: &str, file: &DeTable<'_>, top: &Section<'_>) -> Scen
     application::add_groups(top, RoleKind::Workload, &mut groups);
     for group in &mut groups {
         group.is_spared = super::servers::is_spared(file, group.role.name);
+        group.has_image = super::servers::has_image(file, group.role.name);
         group.is_outside = super::servers::is_outside(file, group.role.name);
     }
     let is_application = application::is_one(top);

@@ -49,6 +49,15 @@ pub(super) fn read_targets(section: &Section<'_>, scenario: &Scenario, variant: 
     if scenario.expect.signature.is_some() {
         return targets;
     }
+    let is_unfit = |node: &NodeId| scenario.group_of(*node).is_some_and(|index| !scenario.groups[index].has_image);
+    if let Some(variant) =
+        variant.filter(|it| it.needs_container() && (targets.is_empty() || targets.iter().any(is_unfit)))
+    {
+        let place = section.key_place("target").unwrap_or_else(|| section.place.clone());
+        let help = Some("name only servers with an `image`, or remove this fault".to_owned());
+        section.push(format!("variant `{}` is only for containers", variant.name()), place, "has another target", help);
+        return targets;
+    }
     let mut spared = scenario.members().filter(|(group, _)| group.is_spared);
     if let Some(place) = section.key_place("target") {
         if let Some((group, _)) = spared.find(|(_, nodes)| nodes.iter().any(|node| targets.contains(node))) {
@@ -127,7 +136,7 @@ fn read_variant(section: &Section<'_>, kind: FaultKind) -> Option<FaultVariant> 
 fn check_before(section: &Section<'_>, kind: FaultKind, variant: Option<FaultVariant>) {
     refuse(section, kind, "before", FaultKind::is_crash, "leave it out", "faults that cut off a call:");
     let Some(place) = section.key_place("before").filter(|_| kind.is_crash()) else { return };
-    let why = if variant == Some(FaultVariant::Sigterm) {
+    let why = if matches!(variant, Some(FaultVariant::Sigterm | FaultVariant::Recreate)) {
         "a SIGTERM cuts off no call"
     } else if section.name("scope").is_some_and(|(scope, _)| scope != "node") {
         "a fault on several nodes hits them all at once"

@@ -65,6 +65,7 @@ pub(super) fn read(top: &Section<'_>, scenario: &mut Scenario) {
     if sections.iter().any(|(group, section)| section.get("image").is_some() && groups[*group].executable().is_none()) {
         return;
     }
+    super::volumes::complete(reader.scenario);
     for (group, section) in sections {
         start::check(&section, reader.scenario, group);
         if let Some(needs) = section.get("setup_needs") {

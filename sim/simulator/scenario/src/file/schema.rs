@@ -143,11 +143,11 @@ fn programs(registry: &Registry) -> Value {
         json!({ "type": "object", "properties": times, "required": ["ticks", "every"], "additionalProperties": false });
     properties["finally"]["type"] = json!(["string", "object"]);
     properties["finally"]["anyOf"] = json!([text, received, ticks]);
-    properties["restart"]["enum"] = json!(["always", "on-failure"]);
+    properties["restart"]["pattern"] = json!("^(always|no|on-failure(:[0-9]+)?)$");
     properties["already_accepted"]["type"] = json!(["integer", "string", "array"]);
     properties["outside"]["type"] = json!(["boolean", "string", "array"]);
     properties["env"]["additionalProperties"] = text;
-    json!({ "type": "object", "additionalProperties": program })
+    json!({ "type": "object", "additionalProperties": { "anyOf": [program, { "const": false }] } })
 }
 
 fn workloads(registry: &Registry) -> Vec<Value> {

@@ -30,6 +30,10 @@ pub(super) fn is_outside(file: &DeTable<'_>, role: &str) -> bool {
     has(file, role, "outside")
 }
 
+pub(super) fn has_image(file: &DeTable<'_>, role: &str) -> bool {
+    has(file, role, "image")
+}
+
 fn roles<'a>(file: &'a DeTable<'_>) -> impl Iterator<Item = &'a str> {
     let programs = file.get("program").and_then(|it| it.get_ref().as_table());
     programs.into_iter().flatten().map(|(role, _)| &**role.get_ref())

@@ -92,9 +92,15 @@ settings! {
     program: Form::Settings, "The executable, arguments, environment and files of each role that runs a program.";
     project as String: Form::Text,
         "The folder that every executable sees as its working directory, /app. The path starts at this file's folder.";
+    compose: Form::Names(Vocabulary::Target),
+        "A Compose file, or several that override each other. Each service becomes a role, and `[program.ROLE]` has only \
+         what differs. The path starts at this file's folder.";
+    stand_ins: Form::Settings,
+        "With `compose`: what takes the place of a file with secrets that its services use, as path = text.";
     env: Form::Settings, "Environment variables for all programs, as name = text.";
     dotenv: Form::Settings,
-        "Like `env`, for the roles without an `image`. They also see these variables as the project's file `.env`.";
+        "Like `env`, for the roles without an `image`. They also see these variables as the project's file `.env`, and \
+         so does Compose.";
     secrets as String: Form::Text,
         "A file with lines such as NAME = \"text\", for the placeholders `{{secret.NAME}}`. The path starts at this \
          file's folder.";
@@ -336,7 +342,7 @@ repeated! {
     at: Form::Span, "When a single occurrence is due, in every seed.";
     lasts: Form::Span, "How long nodes stay stopped, full or on the wrong volume.";
     grace as Duration: Form::Time,
-        "How long a hosted program may run on after SIGTERM before it is killed; 10s if left out.";
+        "How long a hosted program may run on after SIGTERM before it is killed; `stop_grace` if left out.";
     free: Form::Sizes, "The bytes that `fill_disk` leaves free; none if left out.";
     permanent: Form::Switch, "Whether `fill_disk` lasts for the rest of the run, even after healing.";
     from: Form::Text,
@@ -391,7 +397,8 @@ repeated! {
         "If false, this store may lose in a crash what it has confirmed, and no run fails for those steps.";
     restart as Restart: Form::Text,
         "When a server that has exited is started again: `always`, or only `on-failure`. If left out, that is only after \
-         a failure, and a run that needs the server after its exit is inconclusive.";
+         a failure, and a run that needs the server after its exit is inconclusive. With `image` also `no`, or a limit \
+         as in `on-failure:3`.";
     before_start as String: Form::Text,
         "A shell command that runs before each start of a server, such as one that removes a lock file. It may fail.";
     own_loopback as bool: Form::Switch,
@@ -422,9 +429,13 @@ repeated! {
         "The roles whose servers run during `setup`. Their disks keep what it changes.";
     depends_on as Vec<String>: Form::Names(Vocabulary::Target),
         "The roles that must be healthy, or have ended if they run `once`, before this one first starts.";
+    starts_after as Vec<String>: Form::Names(Vocabulary::Target),
+        "The roles that must only have been started before this one first starts.";
     health as String: Form::Text, "A shell command that passes on the node once its server is ready.";
     once as bool = false: Form::Switch,
         "The program runs to its end once for all seeds, without faults, as a migration does.";
+    run_once: Form::Names(Vocabulary::Target),
+        "For a service of `compose`: commands that run in it once, before the servers start, as with `docker compose run`.";
     aliases as Vec<String>: Form::Names(Vocabulary::Target), "Further host names of the role.";
     image: Form::Text,
         "The role's own root, and by default its program: a name that the local Docker or Podman knows, an archive of \
@@ -432,6 +443,14 @@ repeated! {
     user as String: Form::Text, "With `image`: who runs its programs, as `user` or `user:group`, by name or number.";
     workdir as String: Form::Text, "With `image`: the working directory.";
     stop_signal as String: Form::Text, "With `image`: the signal of a planned stop, such as `SIGINT`.";
+    stop_grace as Duration: Form::Time, "With `image`: the time from that signal to the kill; 10s if left out.";
+    init as bool = false: Form::Switch, "With `image`: an init is process 1, passes signals on and reaps orphans.";
+    hostname as String: Form::Text,
+        "With `image`: the host name; that of the node if left out. An empty one stands for the container's id, as in Docker.";
     volumes as Vec<String>: Form::Names(Vocabulary::Target),
-        "With `image`: folders that exist on the node's disk even if the image lacks them.";
+        "With `image`: what outlasts a recreation, as for `docker run -v`: `/data`, `NAME:/data` or `./folder:/data`, \
+         perhaps with `:ro` or `:nocopy`. Nodes share those with the same source.";
+    tmpfs as Vec<String>: Form::Names(Vocabulary::Target), "With `image`: folders in memory, which each start finds empty.";
+    read_only as bool = false: Form::Switch, "With `image`: only `volumes`, `tmpfs` and `mounts` can be written.";
+    open_files as u64: Form::Integer(1, 1 << 20), "With `image`: the soft limit on a process's descriptors; 1,024 if left out.";
 }

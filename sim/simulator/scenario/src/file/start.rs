@@ -26,6 +26,10 @@ pub(super) fn complete(groups: &mut [NodeGroup]) {
         let image = executable.container.as_ref().filter(|_| needed.iter().any(|role| role == group.role.name));
         executable.start.health = program.options.health.clone().or_else(|| container::health(&image?.image));
         executable.start.depends_on = program.options.depends_on.clone().unwrap_or_default();
+        executable.start.starts_after = program.options.starts_after.clone().unwrap_or_default();
+        if let Some(Restart::OnFailure(most)) = program.options.restart {
+            executable.start.restarts_max = most;
+        }
         executable.start.is_once = program.options.once == Some(true);
         executable.start.before_start.clone_from(&program.options.before_start);
         executable.start.always_restarts = program.options.restart == Some(Restart::Always);
@@ -56,11 +60,17 @@ pub(super) fn check(section: &Section<'_>, scenario: &Scenario, index: usize) {
     }
     let services = scenario.groups.iter().filter(|it| it.is_executable_server() || it.is_once());
     let services = Vec::from_iter(services.map(|it| it.role.name));
-    for (role, place) in section.names("depends_on").into_iter().flatten().filter(|(it, _)| !services.contains(it)) {
-        section.sink.push(unknown("server or one-off service", role, place, &services));
+    for key in ["depends_on", "starts_after"] {
+        for (role, place) in section.names(key).into_iter().flatten().filter(|(it, _)| !services.contains(it)) {
+            section.sink.push(unknown("server or one-off service", role, place, &services));
+        }
+        if scenario.with_dependencies(group.dependencies()).contains(&index) {
+            refuse(key, "leads back to this role", "remove one of these dependencies");
+        }
     }
-    if scenario.with_dependencies(group.depends_on()).contains(&index) {
-        refuse("depends_on", "leads back to this role", "remove one of these dependencies");
+    refuse("run_once", "is only for a service of `compose`", "give the command a role with `once = true`");
+    if group.executable().is_some_and(|it| it.container.is_none() && it.start.restarts_max.is_some()) {
+        refuse("restart", "can have a limit only with `image`", r#"write "on-failure""#);
     }
     for (alias, place) in section.names("aliases").into_iter().flatten() {
         let is_plain = alias.chars().all(|c| c.is_ascii_alphanumeric() || matches!(c, '_' | '-' | '.'));

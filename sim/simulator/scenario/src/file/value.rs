@@ -208,18 +208,29 @@ impl Value for Statuses {
 pub enum Restart {
     /// Also after exit code 0.
     Always,
-    /// Only after an error.
-    OnFailure,
+    /// Only after an error, and perhaps only so often.
+    OnFailure(Option<u32>),
 }
 
 impl Restart {
     fn parse(text: &str) -> Result<Restart, String> {
-        let found = [Restart::Always, Restart::OnFailure].into_iter().find(|it| it.word() == text);
-        found.ok_or_else(|| r#"`restart` must be "always" or "on-failure""#.to_owned())
+        match (text, text.strip_prefix("on-failure:").and_then(|most| most.parse().ok())) {
+            ("always", _) => Ok(Restart::Always),
+            ("no", _) => Ok(Restart::OnFailure(Some(0))),
+            // As in Docker, a limit of zero is none.
+            ("on-failure", _) | (_, Some(0)) => Ok(Restart::OnFailure(None)),
+            (_, Some(most)) => Ok(Restart::OnFailure(Some(most))),
+            _ => Err(r#"`restart` must be "always", "on-failure", "on-failure:3" or "no""#.to_owned()),
+        }
     }
 
-    fn word(self) -> &'static str {
-        if self == Restart::Always { "always" } else { "on-failure" }
+    pub(crate) fn word(self) -> String {
+        match self {
+            Restart::Always => "always".to_owned(),
+            Restart::OnFailure(None) => "on-failure".to_owned(),
+            Restart::OnFailure(Some(0)) => "no".to_owned(),
+            Restart::OnFailure(Some(most)) => format!("on-failure:{most}"),
+        }
     }
 }
 
@@ -241,7 +252,7 @@ texts! {
     String: |text| Ok(text.to_owned()), Clone::clone;
     Duration: units::duration, |time| units::show_nanos(nanos(*time));
     Call: |text| text.to_owned().try_into(), |call| (*call).into();
-    Restart: Restart::parse, |restart| restart.word().to_owned();
+    Restart: Restart::parse, |restart| restart.word();
     Span: units::span, |span| units::show_span(*span);
     Range<u64>: units::seeds, |seeds| format!("{}..{}", seeds.start, seeds.end);
 }

@@ -194,11 +194,12 @@ fn decode_body(body: &[u8]) -> Option<Image> {
         let inode = Inode { uid: number(rest)?, gid: number(rest)?, mode: number(rest)? };
         owners.push((str::from_utf8(bytes(rest)?).ok()?.to_owned(), inode));
     }
-    let defaults = manifest::parse::<Configuration>(document, "").ok()?.config.unwrap_or_default();
+    let Configuration { config, created, .. } = manifest::parse(document, "").ok()?;
     Some(Image {
         digest: Some(Digest::of(document).to_string()),
         owners: owners.into_iter().collect(),
-        ..defaults.into()
+        created: created.and_then(|time| time.parse().ok()).map(jiff::Timestamp::as_second),
+        ..config.unwrap_or_default().into()
     })
 }
 

@@ -52,6 +52,7 @@ pub(super) struct Configuration {
     architecture: Option<String>,
     variant: Option<String>,
     pub config: Option<Defaults>,
+    pub created: Option<String>,
     rootfs: Option<RootFs>,
 }
 

@@ -16,6 +16,7 @@ use std::sync::Arc;
 
 cfg_select! {
     all(feature = "images", target_os = "linux") => {
+        mod build_context;
         mod bundle;
         mod cache;
         mod engine;
@@ -34,11 +35,16 @@ cfg_select! {
             cache::fuzz(bytes);
         }
 
+        pub(crate) use build_context::newer_file;
         use source::find;
     }
     _ => {
         fn find(_: &str, _: &[PathBuf]) -> Result<Arc<Image>, error::Problem> {
             Err(error::Problem::NoSupport)
+        }
+
+        pub(crate) fn newer_file(_: &Image, _: &std::path::Path, _: &[PathBuf]) -> Option<PathBuf> {
+            None
         }
     }
 }

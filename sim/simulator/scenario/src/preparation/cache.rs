@@ -26,7 +26,7 @@ use std::time::SystemTime;
 use xxhash_rust::xxh3::{Xxh3, xxh3_64, xxh3_128};
 
 /// Its last byte is the version of the format.
-const MAGIC: &[u8; 8] = b"SPSETUP\x01";
+const MAGIC: &[u8; 8] = b"SPSETUP\x02";
 const ENTRY_BYTES_MAX: usize = 256 << 20;
 /// Beyond either limit, the entries that were used longest ago are removed.
 const BYTES_MAX: u64 = 1 << 30;
@@ -41,6 +41,7 @@ struct Summary {
     host_files: HostFiles,
     unsimulated: Vec<Unsimulated>,
     facts: Vec<Observed>,
+    finished: Vec<contract::NodeId>,
 }
 
 /// The place of one result in the cache.
@@ -74,14 +75,14 @@ impl Slot {
         }
         // Without a newer time it is only removed sooner.
         let _ = file.set_modified(SystemTime::now());
-        let Summary { inputs, host_files, unsimulated, facts, .. } = summary;
-        let mut prepared = Prepared { disks, host_files, inputs, facts, ..Prepared::default() };
+        let Summary { inputs, host_files, unsimulated, facts, finished, .. } = summary;
+        let mut prepared = Prepared { disks, finished, host_files, inputs, facts, ..Prepared::default() };
         prepared.calls.unsimulated = unsimulated;
         Some(prepared)
     }
 
     pub fn store(&self, prepared: &Prepared) -> Option<()> {
-        let Prepared { disks, host_files, logs, calls, inputs, facts, shortage } = prepared;
+        let Prepared { disks, finished, host_files, logs, calls, inputs, facts, shortage } = prepared;
         // The load of this machine has had a part in the first two.
         if shortage.is_some() || logs.unproved_loops().next().is_some() || !inputs.are_complete() {
             return None;
@@ -92,6 +93,7 @@ impl Slot {
             host_files: host_files.clone(),
             unsimulated: calls.unsimulated.clone(),
             facts: facts.clone(),
+            finished: finished.clone(),
         });
         let summary = summary.ok()?;
         let room = ENTRY_BYTES_MAX.checked_sub(MAGIC.len() + 2 * size_of::<u64>() + summary.len())?;

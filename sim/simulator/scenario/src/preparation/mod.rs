@@ -66,7 +66,7 @@ impl Scenario {
 
     /// The indices of the groups that run during the set-up command of this one.
     fn needed_for_setup(&self, group: &NodeGroup) -> BTreeSet<usize> {
-        self.with_dependencies(group.setup_needs().iter().chain(group.depends_on()))
+        self.with_dependencies(group.setup_needs().iter().chain(group.dependencies()))
     }
 
     /// Leaves out the clients unless a placeholder names them, so that `shrink` can remove some without a new set-up.

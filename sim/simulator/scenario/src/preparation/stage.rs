@@ -16,8 +16,8 @@ use std::collections::BTreeSet;
 /// The virtual time for a command and the shutdown after it. `shrink` changes a scenario's limits, so they do not apply.
 pub(super) const TIME_MAX: Duration = Duration::from_secs(300);
 const SLICE: Duration = Duration::from_millis(100);
-/// Docker kills a container this long after its stop signal.
-const GRACE: Duration = Duration::from_secs(10);
+/// A service that may be a one-off job gets this long to exit.
+const JOB_TIME: Duration = Duration::from_secs(60);
 /// A server may fail until another one is up, but the command must not wait for it in vain.
 const SERVER_FAILURES_MAX: u32 = 24;
 
@@ -81,6 +81,18 @@ impl<'a> Stage<'a> {
         Ok(())
     }
 
+    /// Gives these servers time to exit with 0, and returns those that do.
+    pub fn await_exits(&mut self, nodes: &[NodeId]) -> Result<Vec<NodeId>, String> {
+        let (servers, deadline) = (processes_on(&self.world, nodes), self.world.now() + JOB_TIME);
+        while self.world.now() < deadline
+            && !servers.iter().all(|it| self.logs.clean_exits().any(|(exited, _)| exited == *it))
+        {
+            self.run_slice()?;
+        }
+        let exited = servers.into_iter().filter(|server| self.logs.accept_clean_exit(*server));
+        Ok(exited.map(|server| self.world.plan().processes[server.0 as usize].node).collect())
+    }
+
     /// A process that the stage waits for, and that itself waits for none.
     fn awaited(&self) -> Option<ProcessId> {
         let unhealthy = processes_on(&self.world, &Vec::from_iter(self.world.awaited_nodes()));
@@ -103,12 +115,11 @@ impl<'a> Stage<'a> {
 
     /// Stops these servers as Docker does.
     pub fn stop_or_kill(&mut self, nodes: &[NodeId]) -> Result<(), String> {
-        let (servers, deadline) = (processes_on(&self.world, nodes), self.world.now() + GRACE);
+        let grace = nodes.iter().map(|node| self.world.grace_of(*node)).max().unwrap_or_default().min(TIME_MAX);
+        let (servers, deadline) = (processes_on(&self.world, nodes), self.world.now() + grace);
         let stopping = Vec::from_iter(servers.iter().filter(|server| self.world.shut_down(**server)));
-        while self.world.now() < deadline
-            && let Some(server) = stopping.iter().find(|server| self.world.is_up(***server))
-        {
-            self.advance(**server, "stopped")?;
+        while self.world.now() < deadline && stopping.iter().any(|server| self.world.is_up(**server)) {
+            self.run_slice()?;
         }
         for server in servers {
             if self.world.is_up(server) {
@@ -123,6 +134,10 @@ impl<'a> Stage<'a> {
         if self.world.now() >= Time::ZERO + TIME_MAX {
             return Err(format!("after {} virtual seconds, {} has not {goal}", TIME_MAX.as_secs(), self.name(awaited)));
         }
+        self.run_slice()
+    }
+
+    fn run_slice(&mut self) -> Result<(), String> {
         let until = self.world.now() + SLICE;
         let records = Records { logs: &mut self.logs, calls: self.calls, error_exits: &mut Vec::new() };
         let ran = records.collect(&mut self.world, None, |world| world.run_until(until));

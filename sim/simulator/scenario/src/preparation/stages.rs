@@ -15,6 +15,9 @@ use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
+/// A server runs this long before those that await only its start. Its first one may create a database.
+const HEAD_START: contract::Duration = contract::Duration::from_secs(10);
+
 pub(super) fn run_all(cluster: &Scenario, knobs: &[Knobs]) -> Result<Prepared, PlanError> {
     let mut prepared = Prepared { calls: CallLog::new(cluster.strict_roles()), ..Prepared::default() };
     let is_ordered = cluster.has_ordered_start();
@@ -27,6 +30,7 @@ pub(super) fn run_all(cluster: &Scenario, knobs: &[Knobs]) -> Result<Prepared, P
         // Files and certificates must not come from the future of a later stage or of the run.
         world.backdate(TIME_MAX * (order.len() - nth) as u32);
         world.set_disk_templates(prepared.disks.clone());
+        cluster.place_containers(&mut world, &prepared.finished, true);
         let needed = match own {
             Some(index) => cluster.needed_for_setup(&cluster.groups[index]),
             None => indices(|it| it.is_executable_server() || it.is_once()).collect(),
@@ -38,10 +42,14 @@ pub(super) fn run_all(cluster: &Scenario, knobs: &[Knobs]) -> Result<Prepared, P
             let (awaited, mut needs) = ([&servers[..], &due].concat(), cluster.start_needs());
             needs.extend(own_nodes.iter().map(|node| (*node, awaited.clone())));
             world.order_starts(&awaited, needs);
+            world.follow_starts(cluster.start_follows(), HEAD_START);
         }
         let commands = [due, own_nodes].concat();
         let mut stage = Stage::new(world, &commands, &servers, &mut prepared.host_files, &mut prepared.calls);
-        let ran = stage.run().and_then(|()| {
+        let mut may_finish = cluster.nodes_where(|group, _| group.may_finish());
+        may_finish.retain(|node| servers.contains(node) && !prepared.finished.contains(node));
+        let ran = stage.run().and_then(|()| stage.await_exits(&may_finish)).and_then(|finished| {
+            prepared.finished.extend(finished);
             waves.iter().try_for_each(|wave| if is_ordered { stage.stop_or_kill(wave) } else { stage.stop(wave) })
         });
         prepared.facts.append(&mut stage.facts);
@@ -56,7 +64,8 @@ pub(super) fn run_all(cluster: &Scenario, knobs: &[Knobs]) -> Result<Prepared, P
             return Err(PlanError(cluster.mask().applied_to(lines.join("\n"))));
         }
         prepared.logs.inherit(&stage.logs);
-        prepared.disks.extend(commands.iter().chain(&servers).map(|node| (*node, stage.world.disk_template(*node))));
+        let owners = BTreeSet::from_iter(commands.iter().chain(&servers).map(|node| stage.world.disk_node(*node)));
+        prepared.disks.extend(owners.into_iter().map(|node| (node, stage.world.disk_template(node))));
     }
     Ok(prepared)
 }
@@ -65,7 +74,7 @@ pub(super) fn run_all(cluster: &Scenario, knobs: &[Knobs]) -> Result<Prepared, P
 fn stop_order(cluster: &Scenario, groups: &BTreeSet<usize>) -> Vec<Vec<NodeId>> {
     let mut waves = BTreeMap::<_, BTreeSet<usize>>::new();
     for &index in groups.iter().filter(|it| cluster.groups[**it].is_executable_server()) {
-        let dependencies = cluster.with_dependencies(cluster.groups[index].depends_on());
+        let dependencies = cluster.with_dependencies(cluster.groups[index].dependencies());
         waves.entry(Reverse(dependencies.len())).or_default().insert(index);
     }
     waves.values().map(|wave| cluster.nodes_of_groups(wave)).collect()

@@ -2,6 +2,7 @@
 
 pub(crate) mod child_time;
 pub(crate) mod contacts;
+pub(crate) mod developer_files;
 mod editable;
 pub(crate) mod error_exits;
 pub(crate) mod excerpts;

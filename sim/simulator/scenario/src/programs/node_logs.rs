@@ -123,6 +123,14 @@ impl NodeLogs {
         self.nodes.iter().filter(|(_, log)| log.clean_exit.is_some()).map(|(process, log)| (*process, &log.contacts))
     }
 
+    /// Takes a server's exit with 0 as the end of its work, which deserves no warning. Returns whether there was one.
+    pub(crate) fn accept_clean_exit(&mut self, process: ProcessId) -> bool {
+        let Some(log) = self.nodes.get_mut(&process) else { return false };
+        let Some(sentence) = log.clean_exit.take() else { return false };
+        log.warnings.retain(|warning| *warning != sentence);
+        true
+    }
+
     /// Whether a server has told the latest attempt at some step to slow down.
     pub fn is_throttled(&self) -> bool {
         self.nodes.values().any(|log| log.is_throttled)

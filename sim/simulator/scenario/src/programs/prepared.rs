@@ -7,7 +7,7 @@ use crate::programs::node_logs::NodeLogs;
 use crate::programs::system_calls::CallLog;
 use contract::plan::PlanError;
 use contract::program::ProgramSpec;
-use contract::{Observed, Wall};
+use contract::{NodeId, Observed, Wall};
 use kernel::DiskTemplates;
 use std::collections::VecDeque;
 use std::sync::{Arc, Mutex, OnceLock, PoisonError};
@@ -19,6 +19,8 @@ const CACHED_MAX: usize = 16;
 #[derive(Default)]
 pub(crate) struct Prepared {
     pub disks: DiskTemplates,
+    /// The servers that have done their work in the first start, and exited with 0.
+    pub finished: Vec<NodeId>,
     pub host_files: HostFiles,
     pub logs: NodeLogs,
     pub calls: CallLog,

@@ -175,24 +175,32 @@ fn why_unrepeatable(scenario: &Scenario, world: &World, judge: &Judge) -> Option
     Some(Finding::new(FindingKind::Unrepeatable, message).on(name))
 }
 
-/// Names a stall after a server that cannot start, and returns whether there is one.
+/// Names a stall after a server that cannot start or stays down, and returns whether there is one.
 fn blame_restart_loops(verdict: &mut Verdict, world: &World, judge: &Judge) -> bool {
-    let mut findings = Vec::new();
+    const REPAIR: &str = "if an operator would repair that, write the command as the role's `before_start`";
+    let (mut findings, mut remedy) = (Vec::new(), None);
     // A liveness check leaves some nodes broken on purpose.
     for (process, count) in world.restart_loops().into_iter().filter(|(process, _)| !judge.excused.contains(process)) {
         let Some(failure) = judge.logs.failure(process) else { continue };
         let NodePlan { name, role, .. } = node_of(world.plan(), process);
+        let (state, why) = match world.is_given_up(process) {
+            true => ("stays down", "its restart policy does not start it again after a failure".to_owned()),
+            false => ("cannot start", format!("it has failed {count} times in a row,")),
+        };
         if let (Some(oracle), []) = (verdict.oracle(), &findings[..]) {
-            verdict.name_failure(format!("{oracle}/{LIVE}: {role} cannot start: {}", failure.shape()), Some(LIVE));
+            verdict.name_failure(format!("{oracle}/{LIVE}: {role} {state}: {}", failure.shape()), Some(LIVE));
+            remedy = match world.is_given_up(process) {
+                true => {
+                    Some(format!("if your platform would restart it, set `program.{role}.restart = \"on-failure\"`"))
+                }
+                false => (!verdict.is_undisturbed()).then(|| REPAIR.to_owned()),
+            };
         }
-        let message = format!("{name} cannot start: it has failed {count} times in a row, with {}", failure.status);
+        let message = format!("{name} {state}: {why} with {}", failure.status);
         findings.push(Finding { quote: failure.reasons.clone(), ..Finding::detail(message).on(name) });
     }
     let has_loop = !findings.is_empty();
-    if has_loop && !verdict.is_undisturbed() {
-        findings
-            .push(Finding::detail("if an operator would repair that, write the command as the role's `before_start`"));
-    }
+    findings.extend(remedy.map(Finding::detail));
     verdict.lead_with(findings);
     has_loop
 }

@@ -103,7 +103,8 @@ fn causes(Finished { verdict, world, judge, end }: &Finished, scenario: &Scenari
     });
     let loops = world.restart_loops().into_iter().filter_map(|(process, _)| {
         let failure = judge.logs.failure(process)?;
-        Some(format!("{} keeps failing, with {}: {}", name(process), failure.status, failure.reasons.join("; ")))
+        let state = if world.is_given_up(process) { "has failed and is not restarted" } else { "keeps failing" };
+        Some(format!("{} {state}, with {}: {}", name(process), failure.status, failure.reasons.join("; ")))
     });
     let causes = Vec::from_iter(missing.chain(loops).chain(refused));
     let time = show_roughly(world.now().since(Time::ZERO));

@@ -163,6 +163,7 @@ impl Node {
         };
         if !has(CLONE_VM) {
             let copy = self.space(parent).fork();
+            self.os.move_arguments(self.os.threads[id].process, copy.link.weak_memory());
             child.space = self.add_space(copy);
         }
         child.context[REG_RAX] = 0;

@@ -14,7 +14,7 @@ use crate::linux::busy_wait::BusyWaits;
 use contract::program::Checkpoints;
 use scenario::checkpoint_store;
 use std::io;
-use std::sync::{Arc, Mutex, MutexGuard, TryLockError};
+use std::sync::{Arc, Mutex, MutexGuard, TryLockError, Weak};
 
 pub(super) struct Link {
     pub memory: Remote,
@@ -52,6 +52,11 @@ impl Link {
     fn new(child: Option<Child>, cursor: Option<Cursor>) -> Link {
         let state = Arc::new(Mutex::new(State { child, cursor, running: None }));
         Link { memory: Remote::new(state.clone()), state }
+    }
+
+    /// Its memory, for as long as the address space lasts.
+    pub fn weak_memory(&self) -> Weak<dyn RemoteMemory> {
+        Arc::<Mutex<State>>::downgrade(&self.state)
     }
 
     /// A fork has the same past as its parent, and so continues from the same place.

@@ -6,10 +6,10 @@ use super::elf::{self, Elf, Format, SPAN_MAX, Segment};
 use super::space::{Source, Space};
 use crate::abi::{Errno, PAGE, STACK};
 use crate::backend::region::{self, WRITABLE};
-use crate::linux::Os;
 use crate::linux::call::{Stop, errno};
 use crate::linux::encoding;
 use crate::linux::mounted::Contents;
+use crate::linux::{Arguments, Os};
 use crate::setup::Command;
 use crate::shortage::{self, NO_MEMORY, Needed};
 use std::ffi::CString;
@@ -30,6 +30,7 @@ pub(super) struct Loaded {
     pub command: Command,
     /// The path of the executable before its links were followed.
     pub name: String,
+    pub arguments: Arguments,
 }
 
 struct Image {
@@ -117,11 +118,14 @@ fn load_elf(os: &mut Os, image: &Image, elf: &Elf, command: &mut Command) -> Res
         (libc::AT_EXECFN, stack.push(format!("{name}\0").as_bytes())),
         (libc::AT_NULL, 0),
     ];
+    let texts = command.args.iter().chain(&command.env).map(|text| text.as_bytes_with_nul().len());
+    let address = STACK.end - stack.reversed.len() - texts.sum::<usize>();
+    let arguments = Arguments { memory: space.link.weak_memory(), address };
     let bytes = stack.finish(command, &auxiliary)?;
     space.map(STACK, if elf.has_executable_stack { WRITABLE | libc::PROT_EXEC } else { WRITABLE }, &Source::Zeros)?;
     space.link.memory.write(STACK.end - bytes.len(), &bytes)?;
     context.begin(entry, STACK.end - bytes.len());
-    Ok(Loaded { space, context, command: command.clone(), name })
+    Ok(Loaded { space, context, command: command.clone(), name, arguments })
 }
 
 /// Returns what is added to the file's addresses.

@@ -151,8 +151,9 @@ impl Node {
     }
 
     /// Lets the running thread go on as this program.
-    pub(super) fn adopt(&mut self, loader::Loaded { space, context, command, name }: loader::Loaded) -> Thread {
-        self.os.replace_program(command, &name);
+    pub(super) fn adopt(&mut self, loaded: loader::Loaded) -> Thread {
+        let loader::Loaded { space, context, command, name, arguments } = loaded;
+        self.os.replace_program(command, &name, arguments);
         // Its old space may now be unused.
         self.ended = None;
         Thread { id: self.os.threads.current, space: self.add_space(space), context, ..Thread::default() }

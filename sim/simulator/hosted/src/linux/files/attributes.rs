@@ -23,6 +23,13 @@ pub struct Inodes {
     inherited: Option<Duration>,
 }
 
+impl Inodes {
+    /// Drops what is cached about the inodes that `keep` does not select.
+    pub fn retain(&mut self, keep: impl Fn(u64) -> bool) {
+        self.known.retain(|inode, _| keep(*inode));
+    }
+}
+
 pub(super) fn created_at(time: Duration) -> Attributes {
     Attributes { permissions: None, owner: None, created: time, accessed: time, modified: time, changed: time }
 }

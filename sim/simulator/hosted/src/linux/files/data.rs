@@ -228,6 +228,7 @@ impl Os {
     pub(super) fn truncate_path(&mut self, path: PathAt<'_>, len: i64) -> Reply {
         let len = unsigned(len)?;
         let target = self.target(path)?;
+        self.check_writable(&target.path)?;
         let target = self.copy_up(target)?;
         let stat = target.stat()?;
         if stat.directory {
@@ -287,8 +288,14 @@ impl Os {
     /// Syncs every file and directory, also after one has failed, and reports the first error.
     pub(in crate::linux) fn sync_disk(&mut self) -> Reply {
         let mut outcome = Ok(());
-        let mut paths = vec![String::new()];
+        let layout = std::sync::Arc::clone(&self.outside.layout);
+        let shared = layout.mounts().iter().map(|mount| mount.target.clone()).filter(|path| layout.is_shared(path));
+        let mut paths = Vec::from_iter(shared.filter(|path| self.outside.stat(path).is_ok()).chain([String::new()]));
         while let Some(path) = paths.pop() {
+            // The disk may have a folder beneath a tmpfs, which leads to a mount inside that.
+            if self.outside.volume(&path) == crate::volume::Volume::Memory {
+                continue;
+            }
             let synced = if self.outside.stat(&path)?.directory {
                 let listed = self.outside.list(&path);
                 // The records of the overlay are always durable, and there may be many.

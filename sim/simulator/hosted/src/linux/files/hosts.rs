@@ -1,7 +1,7 @@
 //! The files that configure name lookups. All names but the node's own come from its name server.
 
 use super::provided::Tree;
-use crate::addresses::{self, NAME_SERVER};
+use crate::addresses;
 use crate::linux::Os;
 use crate::outside::Random;
 
@@ -23,10 +23,14 @@ impl Os {
     }
 
     pub(super) fn add_hosts(&self, tree: &mut Tree) {
-        let (me, name) = (self.setup.me, &self.setup.name);
+        let (me, name) = (self.setup.me, &self.setup.hostname);
         tree.line("etc/hosts", "127.0.0.1 localhost\n::1 localhost");
-        tree.line("etc/hosts", format!("{} {name}\n{} {name}", addresses::v4(me), addresses::v6(me)));
-        tree.line("etc/resolv.conf", format!("nameserver {}", NAME_SERVER.ip()));
+        tree.line("etc/hosts", format!("{} {name}", self.net.address));
+        tree.line("etc/resolv.conf", format!("nameserver {}", self.net.name_server().ip()));
+        match self.setup.container() {
+            Some(_) => tree.line("etc/resolv.conf", "options ndots:0"),
+            None => tree.line("etc/hosts", format!("{} {name}", addresses::v6(me))),
+        }
         tree.line(PRECEDENCES, format!("precedence ::ffff:0:0/96 {V4_PRECEDENCE}"));
         if self.has_replicas() {
             self.add_precedences(tree);
@@ -39,7 +43,7 @@ impl Os {
         nodes.sort_by_cached_key(|_| random.bits());
         tree.line(PRECEDENCES, "reload yes");
         for (rank, id) in nodes.into_iter().enumerate() {
-            let (v4, v6) = (addresses::v4(id), addresses::v6(id));
+            let (v4, v6) = (addresses::v4(id, 0), addresses::v6(id));
             tree.line(PRECEDENCES, format!("precedence ::ffff:{v4}/128 {}", V4_PRECEDENCE + rank));
             tree.line(PRECEDENCES, format!("precedence {v6}/128 {}", V6_PRECEDENCE + rank));
         }

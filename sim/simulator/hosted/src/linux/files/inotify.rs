@@ -39,7 +39,11 @@ impl Os {
                 let handle = self.handle(descriptor)?;
                 self.watcher(handle)?;
                 let lookup = if mask & IN_DONT_FOLLOW == 0 { Lookup::Follow } else { Lookup::NoFollow };
-                match self.look_up(path, lookup)?.stat()? {
+                let target = self.look_up(path, lookup)?;
+                if self.outside.layout.is_shared(&target.path) {
+                    self.note_difference("inotify in a shared volume", "only the changes of this node");
+                }
+                match target.stat()? {
                     Stat { directory: false, .. } if mask & IN_ONLYDIR != 0 => errno(libc::ENOTDIR),
                     Stat { inode, .. } => self.watcher(handle)?.watch(inode, mask),
                 }

@@ -7,6 +7,8 @@ use crate::abi::memory::{Out, Sink, Text};
 use crate::abi::syscall::PathAt;
 use crate::linux::Os;
 use crate::linux::call::{Reply, Stop, errno};
+use crate::volume::Volume;
+use contract::machine::Claim;
 
 impl Os {
     pub(super) fn make_link(&mut self, target: Text<'_>, path: PathAt<'_>) -> Reply {
@@ -44,8 +46,18 @@ impl Os {
     pub(in crate::linux) fn create_socket_file(&mut self, path: &[u8]) -> Result<u64, Stop> {
         match self.add_special(libc::AT_FDCWD, path, Special::Socket, 0o777) {
             Err(Stop::Errno(libc::EEXIST)) => errno(libc::EADDRINUSE),
+            Ok(inode) if self.outside.layout.own_folder().is_some() => {
+                self.outside.tell_machine(|machine| machine.claim(Claim::Socket(inode)));
+                Ok(inode)
+            }
             other => other,
         }
+    }
+
+    /// Whether another user of a shared disk has bound a socket to this inode.
+    pub(in crate::linux) fn is_socket_of_another(&mut self, inode: u64) -> bool {
+        let is_shared = self.outside.layout.own_folder().is_some() && self.volume_of(inode) == Volume::Disk;
+        is_shared && self.outside.claimants(Claim::Socket(inode)).iter().any(|node| *node != self.setup.me)
     }
 
     pub(in crate::linux) fn inode_at(&mut self, path: &[u8]) -> Result<u64, Stop> {

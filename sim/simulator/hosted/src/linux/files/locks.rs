@@ -1,5 +1,8 @@
 //! Advisory locks: `flock`, and the ranges of `fcntl`. As on Linux, any kind of descriptor can be locked.
+//!
+//! The users of a shared volume see each other's locks there. One that waits for such a lock looks again and again.
 
+use super::provided::inode_of;
 use crate::abi::memory::{In, Out};
 use crate::abi::plain::{Flock, zeroed};
 use crate::linux::Os;
@@ -7,6 +10,7 @@ use crate::linux::call::{Reply, Stop, Wait, errno};
 use crate::linux::descriptors::Object;
 use crate::linux::ids::{Handle, SocketId};
 use crate::linux::threads::ThreadId;
+use contract::Duration;
 use libc::{F_GETLK, F_OFD_GETLK, F_OFD_SETLKW, F_RDLCK, F_SETLK, F_SETLKW, F_UNLCK, F_WRLCK};
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -14,12 +18,16 @@ use std::collections::{BTreeMap, BTreeSet};
 const ENDLESS: u64 = 1 << 63;
 /// Linux finds cycles of up to this many processes. Those in a longer one wait for ever.
 const CYCLE_MAX: usize = 12;
+const LOOK: Duration = Duration::from_millis(10);
 
 #[derive(Default)]
 pub struct Locks {
     held: Vec<Lock>,
     /// What each thread has last waited for. An entry counts only while its thread is in [`Wait::Lock`].
     awaited: BTreeMap<ThreadId, Lock>,
+    /// The numbers by which all nodes know the inodes of shared volumes that this one has locked.
+    shared: BTreeMap<u64, u64>,
+    published: Vec<u64>,
 }
 
 #[derive(Clone, Copy)]
@@ -54,6 +62,8 @@ enum Owner {
     Description(Handle),
     /// `F_SETLK`.
     Process(u32),
+    /// A process of another node, with `flock` or not.
+    Foreign { is_whole: bool },
 }
 
 impl Lock {
@@ -65,9 +75,12 @@ impl Lock {
         self.subject == other.subject && self.start < other.end && other.start < self.end
     }
 
+    fn is_whole(&self) -> bool {
+        matches!(self.owner, Owner::Whole(_) | Owner::Foreign { is_whole: true })
+    }
+
     fn blocks(&self, wanted: &Lock) -> bool {
-        let is_whole = |lock: &Lock| matches!(lock.owner, Owner::Whole(_));
-        let is_rival = self.owner != wanted.owner && is_whole(self) == is_whole(wanted);
+        let is_rival = self.owner != wanted.owner && self.is_whole() == wanted.is_whole();
         is_rival && self.overlaps(wanted) && (self.is_exclusive || wanted.is_exclusive)
     }
 
@@ -154,7 +167,8 @@ impl Os {
             _ if !matches!(owner, Owner::Process(_)) && asked.l_pid != 0 => errno(libc::EINVAL),
             (F_GETLK | F_OFD_GETLK, F_RDLCK | F_WRLCK) => {
                 let free = Flock { l_type: F_UNLCK as i16, ..asked };
-                conflict.write(self.files.locks.conflict(&lock).map_or(free, described))?;
+                let found = self.files.locks.conflict(&lock).or_else(|| self.foreign_conflict(&lock));
+                conflict.write(found.map_or(free, described))?;
                 Ok(0)
             }
             (F_GETLK | F_OFD_GETLK, _) => errno(libc::EINVAL),
@@ -169,8 +183,17 @@ impl Os {
         }
     }
 
-    fn lockable(&self, descriptor: i32) -> Result<(Handle, Subject), Stop> {
+    fn lockable(&mut self, descriptor: i32) -> Result<(Handle, Subject), Stop> {
         let handle = self.handle(descriptor)?;
+        if let Object::File(id) = self.descriptors[handle].object {
+            let (inode, layout) = (self.files[id].inode, &self.outside.layout);
+            // The number of an entry of the lower layer follows from its path, which differs between nodes.
+            let common = self.provided_path(inode).map_or(inode, |lower| inode_of(&layout.stored(lower)));
+            match layout.is_shared(&self.files[id].location.path) {
+                true => self.files.locks.shared.insert(inode, common),
+                false => self.files.locks.shared.remove(&inode),
+            };
+        }
         Ok((handle, self.subject_of(handle).ok_or(Stop::Errno(libc::EBADF))?))
     }
 
@@ -214,8 +237,37 @@ impl Os {
         }
     }
 
+    /// Tells the other users of the disk which locks this node has in shared volumes.
+    pub(super) fn publish_locks(&mut self) {
+        let Locks { held, shared, published, .. } = &mut self.files.locks;
+        let numbers = held.iter().filter_map(|lock| {
+            let Subject::Inode(inode) = lock.subject else { return None };
+            Some([*shared.get(&inode)?, lock.start, lock.end, lock.is_exclusive.into(), lock.is_whole().into()])
+        });
+        let numbers = Vec::from_iter(numbers.flatten().filter(|_| self.end.is_none()));
+        if numbers != *published {
+            self.outside.tell_machine(|machine| machine.publish_locks(&numbers));
+            *published = numbers;
+        }
+    }
+
+    fn foreign_conflict(&mut self, wanted: &Lock) -> Option<Lock> {
+        let Subject::Inode(inode) = wanted.subject else { return None };
+        let common = *self.files.locks.shared.get(&inode)?;
+        let numbers = self.outside.ask_machine_for_list(|machine| machine.locks_of_others());
+        let locks = numbers.as_chunks::<5>().0.iter().filter(|[subject, ..]| *subject == common);
+        let mut locks = locks.map(|&[_, start, end, is_exclusive, is_whole]| {
+            let owner = Owner::Foreign { is_whole: is_whole != 0 };
+            Lock { subject: wanted.subject, owner, is_exclusive: is_exclusive != 0, start, end }
+        });
+        locks.find(|lock| lock.blocks(wanted))
+    }
+
     fn take_lock(&mut self, lock: Lock, waits: bool) -> Reply {
-        if self.files.locks.conflict(&lock).is_none() {
+        if self.foreign_conflict(&lock).is_some() {
+            let wait = Stop::Wait { on: Wait::Lock, until: Some(self.outside.now + LOOK) };
+            return if waits { Err(wait) } else { errno(libc::EAGAIN) };
+        } else if self.files.locks.conflict(&lock).is_none() {
             let has_replaced = self.files.locks.clear(&lock);
             self.files.locks.add(lock);
             if has_replaced {
@@ -286,7 +338,12 @@ fn described(lock: Lock) -> Flock {
         l_whence: libc::SEEK_SET as i16,
         l_start: lock.start as i64,
         l_len: if lock.end == ENDLESS { 0 } else { (lock.end - lock.start) as i64 },
-        l_pid: lock.process().map_or(-1, |id| id as i32),
+        l_pid: match lock.owner {
+            Owner::Process(id) => id as i32,
+            // Linux says that of a process in another namespace.
+            Owner::Foreign { .. } => 0,
+            Owner::Whole(_) | Owner::Description(_) => -1,
+        },
         ..zeroed()
     }
 }

@@ -27,8 +27,8 @@ const DISK_MAJOR: u32 = 8;
 /// The file that a call asks about.
 #[derive(Clone, Copy)]
 enum Subject {
-    /// `is_named` if it was found by a name, and so has at least one link.
-    Stored { stat: Stat, is_named: bool },
+    /// `is_named` if it was found by a name, and so has at least one link. `mount` is its place in the layout.
+    Stored { stat: Stat, is_named: bool, mount: Option<usize> },
     /// Not on the disk; with its `S_IFMT` bits.
     Special(u32),
     /// A device for facts, which accepts any change of its attributes.
@@ -41,6 +41,7 @@ struct Status {
     inode: u64,
     len: u64,
     major: u32,
+    minor: u32,
     links: u32,
     owner: [u32; 2],
     attributes: Attributes,
@@ -52,8 +53,19 @@ impl Os {
             FileRef::Path { path, flags } => self.subject(path, flags)?,
             FileRef::Descriptor(descriptor) => self.open_subject(descriptor)?,
         };
-        if let (MetadataCall::SetMode { .. } | MetadataCall::SetTimes { .. }, Subject::Stored { stat, is_named: true }) =
-            (operation, subject)
+        let changes = match operation {
+            MetadataCall::SetMode { .. } | MetadataCall::SetTimes { .. } | MetadataCall::SetOwner { .. } => true,
+            MetadataCall::Access { mode } => mode & libc::W_OK != 0,
+            _ => false,
+        };
+        if changes && matches!(subject, Subject::Stored { .. }) && self.outside.layout.has_read_only() {
+            let path = self.path_of_subject(file)?;
+            self.check_writable(&path)?;
+        }
+        if let (
+            MetadataCall::SetMode { .. } | MetadataCall::SetTimes { .. },
+            Subject::Stored { stat, is_named: true, .. },
+        ) = (operation, subject)
             && is_provided(stat.inode)
         {
             self.copy_up_subject(file)?;
@@ -91,7 +103,12 @@ impl Os {
 
     /// Lets the disk keep the attributes of an entry of the lower layer.
     fn copy_up_subject(&mut self, file: FileRef<'_>) -> Result<(), Stop> {
-        let path = match file {
+        let path = self.path_of_subject(file)?;
+        Ok(self.copy_up_name(&path)?)
+    }
+
+    fn path_of_subject(&mut self, file: FileRef<'_>) -> Result<String, Stop> {
+        Ok(match file {
             FileRef::Path { path, flags } if !path.text.is_null_or_empty() => {
                 self.look_up(path, Lookup::of_flags(flags))?.path
             }
@@ -101,8 +118,7 @@ impl Os {
                     _ => self.directory_at(descriptor)?.path,
                 }
             }
-        };
-        Ok(self.copy_up_name(&path)?)
+        })
     }
 
     /// The space of the disk, less what the fault `disk_full` takes away.
@@ -118,14 +134,19 @@ impl Os {
                 return self.open_subject(path.start);
             }
             let path = self.process().working.path.clone();
-            return Ok(Subject::Stored { stat: self.stat_path(&path)?, is_named: true });
+            return Ok(Subject::Stored {
+                stat: self.stat_path(&path)?,
+                is_named: true,
+                mount: self.outside.layout.position(&path),
+            });
         }
         let target = self.look_up(path, Lookup::of_flags(flags))?;
         let stat = target.stat()?;
         if target.is_for_facts() {
             return Ok(Subject::Facts);
         }
-        Ok(device(&target.path).map_or(Subject::Stored { stat, is_named: true }, |_| Subject::Special(libc::S_IFCHR)))
+        Ok(device(&target.path)
+            .map_or(Subject::Stored { stat, is_named: true, mount: target.mount }, |_| Subject::Special(libc::S_IFCHR)))
     }
 
     fn open_subject(&mut self, descriptor: i32) -> Result<Subject, Stop> {
@@ -134,10 +155,14 @@ impl Os {
                 let len = self.file_len(id)?;
                 let file = &self.files[id];
                 let stat = Stat { len, directory: file.is_directory(), inode: file.inode };
-                Subject::Stored { stat, is_named: !file.location.is_removed }
+                Subject::Stored {
+                    stat,
+                    is_named: !file.location.is_removed,
+                    mount: self.outside.layout.position(&file.location.path),
+                }
             }
             Object::Fifo { inode } => {
-                Subject::Stored { stat: Stat { len: 0, directory: false, inode }, is_named: false }
+                Subject::Stored { stat: Stat { len: 0, directory: false, inode }, is_named: false, mount: None }
             }
             Object::Socket(id) if self.net.is_pipe(id) => Subject::Special(libc::S_IFIFO),
             // Some programs colour what they write to any device.
@@ -160,11 +185,12 @@ impl Os {
                 inode: 1,
                 len: 0,
                 major: 0,
+                minor: 0,
                 links: 1,
                 owner: self.creator().unwrap_or(self.usual_owner()),
                 attributes: created_at(Duration::ZERO),
             },
-            Subject::Stored { stat: Stat { len, directory, inode }, is_named } => {
+            Subject::Stored { stat: Stat { len, directory, inode }, is_named, mount } => {
                 let mut attributes = Attributes { permissions: self.permissions(inode), ..self.attributes(inode) };
                 if let Some(Provided::Mounted(file)) = self.provided_inode(inode)
                     && !file.is_pinned
@@ -187,7 +213,16 @@ impl Os {
                     None => (libc::S_IFREG | permissions(0o644), len),
                 };
                 let major = if self.volume_of(inode) == Volume::Disk { DISK_MAJOR } else { 0 };
-                Status { mode, inode, len, major, links, owner: self.owner_of(inode), attributes }
+                Status {
+                    mode,
+                    inode,
+                    len,
+                    major,
+                    minor: mount.map_or(0, |at| at as u32 + 1),
+                    links,
+                    owner: self.owner_of(inode),
+                    attributes,
+                }
             }
         }
     }
@@ -202,7 +237,7 @@ impl Os {
     }
 
     fn set_file_owner(&mut self, file: FileRef<'_>, subject: Subject, wanted: [i32; 2]) -> Result<(), Stop> {
-        let Subject::Stored { stat, is_named } = subject else {
+        let Subject::Stored { stat, is_named, .. } = subject else {
             let old = self.status(subject).owner;
             return self.new_owner(old, wanted).map(drop);
         };
@@ -246,7 +281,8 @@ impl Status {
         let Attributes { accessed, modified, changed, .. } = self.attributes;
         let split = |time: Duration| (time.as_secs() as i64, i64::from(time.subsec_nanos()));
         let mut stat: libc::stat = zeroed();
-        (stat.st_dev, stat.st_ino, stat.st_nlink) = (libc::makedev(self.major, 0), self.inode, self.links.into());
+        (stat.st_dev, stat.st_ino, stat.st_nlink) =
+            (libc::makedev(self.major, self.minor), self.inode, self.links.into());
         (stat.st_mode, stat.st_uid, stat.st_gid) = (self.mode, self.owner[0], self.owner[1]);
         (stat.st_size, stat.st_blksize, stat.st_blocks) = (self.len as i64, BLOCK_BYTES as i64, self.sectors() as i64);
         (stat.st_atime, stat.st_atime_nsec) = split(accessed);
@@ -259,6 +295,7 @@ impl Status {
         let Attributes { created, accessed, modified, changed, .. } = self.attributes;
         let mut stat: libc::statx = zeroed();
         stat.stx_mask = libc::STATX_BASIC_STATS | libc::STATX_BTIME;
+        stat.stx_dev_minor = self.minor;
         (stat.stx_dev_major, stat.stx_ino, stat.stx_nlink) = (self.major, self.inode, self.links);
         (stat.stx_mode, stat.stx_uid, stat.stx_gid) = (self.mode as u16, self.owner[0], self.owner[1]);
         (stat.stx_size, stat.stx_blksize, stat.stx_blocks) = (self.len, BLOCK_BYTES as u32, self.sectors());

@@ -29,6 +29,7 @@ mod project;
 mod provided;
 pub mod robust;
 mod scripts;
+mod sharing;
 mod special;
 mod system;
 mod watches;
@@ -71,6 +72,8 @@ pub struct Files {
     /// Each read draws this anew, for `/proc/sys/kernel/random/uuid` and the order of replicas.
     read_seed: u64,
     listing_seed: Option<u64>,
+    /// The version of a shared disk at the end of the last turn, or at the start of this one.
+    disk_version: u64,
 }
 
 /// An open file description.
@@ -166,7 +169,7 @@ impl Os {
         }
     }
 
-    /// Whether a descriptor is open for something in `/dev/shm`.
+    /// Whether a descriptor is open for something in memory.
     pub(super) fn is_in_memory(&self, descriptor: i32) -> bool {
         self.file_at(descriptor, libc::EBADF)
             .is_ok_and(|open| self.volume_of(self.files[open.id].inode) == Volume::Memory)

@@ -2,8 +2,9 @@
 //!
 //! A failing disk may report an error for a change that it has made. So after an error we look at what it did.
 
-use super::paths::{Last, Location, Lookup, below};
+use super::paths::{Last, Location, Lookup, parent};
 use crate::abi::syscall::PathAt;
+use crate::layout::below;
 use crate::linux::Os;
 use crate::linux::call::{Reply, errno};
 use contract::disk::{Stat, Storage};
@@ -16,6 +17,7 @@ impl Os {
         if target.found.is_some() {
             return errno(libc::EEXIST);
         }
+        self.check_writable(&target.path)?;
         self.check_not_bytecode(&target.path)?;
         self.prepare_parent(&target.path)?;
         let result = self.outside.mkdir(&target.path);
@@ -26,6 +28,7 @@ impl Os {
 
     pub(super) fn remove_directory(&mut self, path: PathAt<'_>) -> Reply {
         let target = self.look_up(path, Lookup::Entry)?;
+        self.check_writable(parent(&target.path))?;
         let stat = target.stat()?;
         match target.last {
             Last::Dot => return errno(libc::EINVAL),
@@ -46,13 +49,14 @@ impl Os {
 
     pub(super) fn remove_file(&mut self, path: PathAt<'_>) -> Reply {
         let target = self.look_up(path, Lookup::Entry)?;
+        self.check_writable(parent(&target.path))?;
         let stat = target.stat()?;
         if stat.directory {
             return errno(libc::EISDIR);
         } else if target.is_for_facts() {
             return Ok(0);
         } else if target.is_fixed() {
-            return errno(libc::EACCES);
+            return errno(if target.is_mounted_file() { libc::EBUSY } else { libc::EACCES });
         }
         self.copy_up_name(&target.path)?;
         let result = self.outside.unlink(&target.path);
@@ -74,7 +78,9 @@ impl Os {
             return errno(libc::ENOENT);
         } else if stat.directory {
             return errno(libc::EPERM);
-        } else if from.is_fixed() || from.volume != to.volume {
+        }
+        self.check_writable(&to.path)?;
+        if from.is_fixed() || !from.is_beside(&to) {
             return errno(libc::EXDEV);
         }
         self.copy_up_name(&from.path)?;
@@ -101,13 +107,18 @@ impl Os {
             return errno(libc::EBUSY);
         } else if to.is_fixed() {
             return errno(if flags == 0 { libc::EBUSY } else { libc::EEXIST });
-        } else if from.volume != to.volume {
+        } else if !from.is_beside(&to) {
             return errno(libc::EXDEV);
         }
+        self.check_writable(&from.path)?;
         let Some(moved) = from.found else { return errno(libc::ENOENT) };
-        let is_inside = |path, directory| below(path, directory).is_some_and(|rest| !rest.is_empty());
+        let is_inside = |path: &str, directory: &str| below(path, directory).is_some_and(|rest| !rest.is_empty());
         match to.found {
             Some(_) if flags != 0 => return errno(libc::EEXIST),
+            // Linux would take the mounts inside it along.
+            _ if self.outside.layout.mounts().iter().any(|it| is_inside(&it.target, &from.path)) => {
+                return crate::linux::call::decline(libc::EXDEV, "renaming a folder that has a mount in it");
+            }
             _ if !moved.directory && (from.has_slash || to.has_slash) => return errno(libc::ENOTDIR),
             _ if is_inside(&to.path, &from.path) => return errno(libc::EINVAL),
             _ if is_inside(&from.path, &to.path) => return errno(libc::ENOTEMPTY),

@@ -9,7 +9,7 @@ use crate::abi::syscall::PathAt;
 use crate::linux::Os;
 use crate::linux::call::{Call, Reply, Stop, decline, errno};
 use crate::linux::descriptors::Object;
-use crate::linux::ids::FileId;
+use crate::linux::ids::{FileId, Handle};
 use contract::Open;
 use contract::disk::{Stat, Storage};
 use libc::{O_ACCMODE, O_CREAT, O_DIRECTORY, O_DSYNC, O_EXCL, O_NOFOLLOW, O_PATH, O_RDONLY, O_TMPFILE, O_TRUNC};
@@ -26,6 +26,8 @@ impl Os {
             && let Some(descriptor) = named_descriptor(&path.text.to_string_lossy()?)
         {
             let handle = self.handle(descriptor).or(errno(libc::ENOENT))?;
+            return self.duplicate(handle, 0);
+        } else if let Some(handle) = self.stream_in_proc(&path.text.to_string_lossy()?) {
             return self.duplicate(handle, 0);
         }
         let lookup = if has(O_NOFOLLOW) || has(O_CREAT | O_EXCL) { Lookup::NoFollow } else { Lookup::Follow };
@@ -56,6 +58,9 @@ impl Os {
             return self.open_device(object, flags);
         }
         let special = self.special(stat.inode);
+        if changes && special.is_none() && !stat.directory {
+            self.check_writable(&target.path)?;
+        }
         let target = if changes && special.is_none() && !stat.directory { self.copy_up(target)? } else { target };
         let kind = match stat.directory {
             is_directory if has(O_PATH) => Kind::Path { is_directory },
@@ -82,6 +87,12 @@ impl Os {
         self.add_file(target, stat.inode, kind, flags)
     }
 
+    /// The pipe or the like that a path such as `/proc/self/fd/3` stands for. The link itself leads only to a file.
+    fn stream_in_proc(&self, path: &str) -> Option<Handle> {
+        let handle = self.handle(path.strip_prefix("/proc/self/fd/")?.parse().ok()?).ok()?;
+        matches!(self.descriptors[handle].object, Object::Socket(id) if self.net.is_pipe(id)).then_some(handle)
+    }
+
     fn open_device(&mut self, object: Object, flags: i32) -> Reply {
         let is_healed_device = matches!(object, Object::Healed);
         if is_healed_device && !self.outside.is_simulated {
@@ -95,6 +106,7 @@ impl Os {
     }
 
     fn create_file(&mut self, path: &str, mode: i32) -> Result<contract::File, Stop> {
+        self.check_writable(path)?;
         self.check_not_bytecode(path)?;
         self.prepare_parent(path)?;
         let created = self.outside.open(path, Open::Create);

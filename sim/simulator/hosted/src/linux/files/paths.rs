@@ -57,6 +57,9 @@ pub struct Target {
     pub has_slash: bool,
     pub found: Option<Stat>,
     pub volume: Volume,
+    /// The place of its mount in the node's layout, if it is in one.
+    pub mount: Option<usize>,
+    is_mount_point: bool,
     /// Whether it has found something of the lower layer that programs cannot change.
     pub is_read_only: bool,
 }
@@ -87,8 +90,20 @@ impl Target {
 
     /// Whether it can be neither removed nor replaced, like a mount point.
     pub fn is_fixed(&self) -> bool {
-        let is_mount = self.path == TEMPORARY || self.volume == Volume::Memory && self.path == SHARED_MEMORY;
+        let is_mount = self.is_mount_point
+            || self.path == TEMPORARY
+            || self.volume == Volume::Memory && self.path == SHARED_MEMORY;
         self.last != Last::Name || is_mount || device(&self.path).is_some() || self.is_read_only
+    }
+
+    /// Whether `rename` and `link` can reach the other.
+    pub fn is_beside(&self, other: &Target) -> bool {
+        (self.volume, self.mount) == (other.volume, other.mount)
+    }
+
+    /// Whether it is a file that is mounted by itself.
+    pub fn is_mounted_file(&self) -> bool {
+        self.is_mount_point && self.found.is_some_and(|stat| !stat.directory)
     }
 
     /// A read-only file is not in the way of a new one.
@@ -150,6 +165,8 @@ impl Os {
         Ok(Target {
             found,
             volume: self.outside.volume(&path),
+            mount: self.outside.layout.position(&path),
+            is_mount_point: self.outside.layout.is_mount_point(&path),
             path,
             last,
             has_slash: text.ends_with('/'),
@@ -175,7 +192,12 @@ impl Os {
         }
     }
 
-    /// Whether a path is in `/dev/shm` by its text. Looking it up could itself wait for the disk.
+    /// Fails if a container has mounted this path read-only.
+    pub(super) fn check_writable(&self, path: &str) -> Result<(), Stop> {
+        if self.outside.layout.is_read_only(path) { errno(libc::EROFS) } else { Ok(()) }
+    }
+
+    /// Whether a path is in memory by its text. Looking it up could itself wait for the disk.
     pub(in crate::linux) fn names_memory(&self, path: PathAt<'_>) -> bool {
         let text = path.text.to_string_lossy().unwrap_or_default();
         let start = if text.starts_with('/') { Ok(Location::default()) } else { self.directory_at(path.start) };
@@ -270,9 +292,4 @@ pub fn join(directory: &str, name: &str) -> String {
 
 pub fn parent(path: &str) -> &str {
     path.rsplit_once('/').map_or_default(|(parent, _)| parent)
-}
-
-/// What follows `directory` in a path that is equal to it or lies below it.
-pub fn below<'p>(path: &'p str, directory: &str) -> Option<&'p str> {
-    path.strip_prefix(directory).filter(|rest| rest.is_empty() || rest.starts_with('/'))
 }

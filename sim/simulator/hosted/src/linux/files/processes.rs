@@ -42,7 +42,7 @@ impl Os {
         let mut tree = Tree::default();
         tree.link("root", "/");
         tree.link("net", "/proc/net");
-        tree.line("mountinfo", format!("2 1 8:0 / / rw,relatime - {} /dev/sda rw", self.linux_fs().name()));
+        self.add_mountinfo(&mut tree);
         tree.line("oom_score_adj", 0);
         // A listing looks up each entry, so making all of them every time would be quadratic.
         let only: Option<usize> = entry.parse().ok();
@@ -82,7 +82,8 @@ impl Os {
     /// The directory of a process or a thread: at least the entry `wanted`, or all if that is empty.
     fn task_files(&self, owner: &Process, thread: Option<ThreadId>, number: u32, wanted: &str) -> Tree {
         let mut tree = Tree::default();
-        let &Process { id: process, parent, group, session, ref command, ref limits, .. } = owner;
+        let parent = owner.shown_parent();
+        let &Process { id: process, group, session, ref command, ref limits, .. } = owner;
         let niceness = thread.map_or(0, |thread| self.threads[thread].niceness);
         let name = thread.map(|thread| self.thread_name(thread));
         let name = name.unwrap_or_else(|| owner.program().chars().take(15).collect());
@@ -106,12 +107,15 @@ impl Os {
             tree.line("maps", format!("{:x}-{:x} rw-p 00000000 00:00 0 [stack]", stack.start, stack.end));
         }
         tree.link("cwd", format!("/{}", owner.working.path));
-        for (file, texts) in [("cmdline", &command.args), ("environ", &command.env)] {
-            let bytes = texts.iter().flat_map(|text| text.as_bytes_with_nul()).copied().collect();
-            tree.0.insert(file.to_owned(), Provided::File(bytes));
+        let [mut cmdline, environ] = [&command.args, &command.env]
+            .map(|texts| Vec::from_iter(texts.iter().flat_map(|text| text.as_bytes_with_nul()).copied()));
+        if wanted == "cmdline" {
+            cmdline = title(owner, cmdline.len(), environ.len()).unwrap_or(cmdline);
         }
+        tree.0
+            .extend([("cmdline".to_owned(), Provided::File(cmdline)), ("environ".to_owned(), Provided::File(environ))]);
         tree.line("comm", &name);
-        tree.line("mounts", self.root_mount());
+        self.add_mounts(&mut tree, "mounts");
         tree.line("statm", format!("{} {resident} 0 0 0 {resident} 0", VIRTUAL_BYTES / PAGE));
         if tree.0.contains_key(wanted) {
             return tree;
@@ -170,4 +174,19 @@ impl Os {
             Object::Counter { .. } => "anon_inode:[eventfd]".to_owned(),
         }
     }
+}
+
+/// What `cmdline` has now. As on Linux, a title that covers the end of the arguments may go on into the variables.
+fn title(process: &Process, arguments_len: usize, variables_len: usize) -> Option<Vec<u8>> {
+    let arguments = process.arguments.as_ref().filter(|_| process.state == State::Living)?;
+    let mut bytes = vec![0; arguments_len + variables_len.min(PAGE)];
+    (arguments.memory.upgrade()?.read(arguments.address, &mut bytes) == bytes.len()).then_some(())?;
+    let is_overwritten = *bytes.get(arguments_len.checked_sub(1)?)? != 0;
+    let end = if is_overwritten {
+        bytes.iter().position(|byte| *byte == 0).map_or(bytes.len(), |at| at + 1)
+    } else {
+        arguments_len
+    };
+    bytes.truncate(end);
+    Some(bytes)
 }

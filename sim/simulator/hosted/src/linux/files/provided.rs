@@ -85,7 +85,7 @@ impl Os {
 
     fn remembered_system_file(&self, path: &str) -> Option<Provided> {
         let mut names = path.split('/');
-        if !matches!(names.next(), Some("etc" | "proc" | "sys" | "usr")) {
+        if !matches!(names.next(), Some("etc" | "proc" | "sys" | "usr" | ".dockerenv")) && path != "dev/fd" {
             return None;
         } else if matches!(names.nth(1), Some("cwd" | "exe" | "fd")) || path == "proc/thread-self" {
             return self.system_file(path);

@@ -37,6 +37,11 @@ pub struct Specials {
 }
 
 impl Specials {
+    /// Call it when another node may have added some to the disk.
+    pub fn forget(&mut self) {
+        *self = Specials::default();
+    }
+
     /// How many names of an inode the program must not count as links.
     pub fn hidden_names(&self, inode: u64) -> u32 {
         self.hidden_names.get(&inode).copied().unwrap_or(0)
@@ -83,6 +88,7 @@ impl Os {
 
     /// Creates a special file at a path that is free, and returns its inode.
     pub(super) fn create_special(&mut self, path: &str, special: Special, mode: i32) -> Result<u64, Stop> {
+        self.check_writable(path)?;
         let register = &register(self.outside.volume(path));
         let serial = self.take_serial(register)?;
         let text = match &special {

@@ -9,6 +9,7 @@ use crate::abi::{MAPPINGS_MAX, PROCESSORS, THREADS_MAX};
 use crate::linux::Os;
 use crate::linux::system::{FREE_BYTES, MEMORY_BYTES};
 use crate::outside::Random;
+use crate::volume::Volume;
 use std::collections::BTreeMap;
 
 impl Os {
@@ -22,6 +23,13 @@ impl Os {
                 return tree.0;
             }
             "etc" => self.add_settings(&mut tree),
+            ".dockerenv" if self.setup.container().is_some() => {
+                _ = tree.0.insert(top.into(), Provided::File(Vec::new()))
+            }
+            "dev" if self.setup.capabilities.has_stream_paths => {
+                tree.link("dev/fd", "/proc/self/fd");
+                return tree.0;
+            }
             "proc" => {
                 if second != "self" && second.parse::<u32>().is_err() {
                     self.add_machine(&mut tree);
@@ -58,7 +66,7 @@ impl Os {
 
     /// The files that a node makes even if it has an image.
     fn add_names(&self, tree: &mut Tree) {
-        tree.line("etc/hostname", &self.setup.name);
+        tree.line("etc/hostname", &self.setup.hostname);
         self.add_hosts(tree);
         tree.link("etc/mtab", "/proc/mounts");
     }
@@ -74,7 +82,10 @@ impl Os {
     /// Adds the files at and below `/top/second` that describe the network and the limits of the kernel.
     fn add_kernel_files(&self, tree: &mut Tree, top: &str, second: &str) {
         match (top, second) {
-            ("proc", "" | "net") => network::add_tables(tree, &self.net.interfaces()),
+            ("proc", "" | "net") => {
+                network::add_tables(tree, &self.net.interfaces());
+                network::add_sockets(tree, &self.net.listed_sockets(), self.usual_owner()[0]);
+            }
             ("proc", "sys") => {
                 tree.line("proc/sys/fs/inotify/max_queued_events", watches::QUEUED_MAX);
                 tree.line("proc/sys/fs/inotify/max_user_instances", watches::INSTANCES_MAX);
@@ -88,13 +99,37 @@ impl Os {
         }
     }
 
-    pub(super) fn root_mount(&self) -> String {
-        format!("/dev/sda / {} rw,relatime 0 0", self.linux_fs().name())
+    /// The source, the path, the type and the access of each mount.
+    fn mounts(&self) -> Vec<[String; 4]> {
+        let (layout, disk) = (&self.outside.layout, self.linux_fs().name());
+        let paths = std::iter::once("").chain(layout.mounts().iter().map(|mount| &*mount.target));
+        let row = |path: &str| {
+            let (source, kind) =
+                if layout.volume(path) == Volume::Memory { ("tmpfs", "tmpfs") } else { ("/dev/sda", disk) };
+            let shown = format!("/{}", path.replace(' ', "\\040"));
+            [source, &shown, kind, if layout.is_read_only(path) { "ro" } else { "rw" }].map(str::to_owned)
+        };
+        paths.map(row).collect()
+    }
+
+    /// Adds the file `mounts` at this path.
+    pub(super) fn add_mounts(&self, tree: &mut Tree, file: &str) {
+        for [source, path, kind, access] in self.mounts() {
+            tree.line(file, format!("{source} {path} {kind} {access},relatime 0 0"));
+        }
+    }
+
+    pub(super) fn add_mountinfo(&self, tree: &mut Tree) {
+        for (nth, [source, path, kind, access]) in self.mounts().into_iter().enumerate() {
+            let (id, parent, major) = (nth + 2, if nth == 0 { 1 } else { 2 }, if kind == "tmpfs" { 0 } else { 8 });
+            let line = format!("{id} {parent} {major}:{nth} / {path} {access},relatime - {kind} {source} {access}");
+            tree.line("mountinfo", line);
+        }
     }
 
     fn add_machine(&self, tree: &mut Tree) {
-        tree.line("proc/mounts", self.root_mount());
-        tree.line("proc/sys/kernel/hostname", &self.setup.name);
+        self.add_mounts(tree, "proc/mounts");
+        tree.line("proc/sys/kernel/hostname", &self.setup.hostname);
         let boot_id = format!("{:08x}-0000-4000-8000-{:012x}", self.setup.me.0, self.files.boot_id.unwrap_or(0));
         tree.line("proc/sys/kernel/random/boot_id", boot_id);
         tree.line("proc/loadavg", format!("0.00 0.00 0.00 1/{} {}", self.threads.count(), self.process().id));

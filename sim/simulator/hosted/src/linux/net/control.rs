@@ -129,7 +129,7 @@ impl Os {
         let index = if from.ip().is_loopback() { LOOPBACK_INDEX } else { ETHERNET_INDEX }.to_ne_bytes();
         match to {
             IpAddr::V4(ip) => {
-                let own = if addresses::is_group(to) { addresses::v4(self.net.me) } else { ip };
+                let own = if addresses::is_group(to) { self.net.address } else { ip };
                 offer(
                     IPPROTO_IPV6,
                     libc::IPV6_RECVPKTINFO,

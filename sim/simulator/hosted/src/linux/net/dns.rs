@@ -4,11 +4,12 @@
 use super::connection::State;
 use super::queue::Envelope;
 use super::{Changed, Net};
-use crate::addresses::NAME_SERVER;
+use crate::addresses::{DOCKER_NAME_SERVER, NAME_SERVER};
+use crate::linux::IoError;
 use crate::linux::ids::SocketId;
 use crate::outside::{Outside, Random};
 use crate::packet::{Body, Hosts};
-use crate::zone::Zone;
+use crate::zone::{Containers, Zone};
 use contract::Duration;
 use simple_dns::rdata::{A, AAAA, PTR, RData};
 use simple_dns::{CLASS, Name, OPCODE, Packet, PacketFlag, QTYPE, RCODE, ResourceRecord, TYPE};
@@ -18,6 +19,8 @@ use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr};
 const DATAGRAM_BYTES: usize = 512;
 /// No client may cache an answer, so each lookup gets a new order.
 const TTL: u32 = 0;
+/// But Docker allows that, and a client that does so misses a new address.
+const DOCKER_TTL: u32 = 600;
 /// Each lookup takes some time, because glibc draws a new order only when the time of `/etc/gai.conf` has changed.
 const LOOKUP_TIME: Duration = Duration::from_micros(1);
 
@@ -32,37 +35,46 @@ pub(super) enum Channel {
 
 pub(super) struct Answer {
     pub bytes: Vec<u8>,
-    has_failed: bool,
+    failure: Option<IoError>,
 }
 
 /// `None` if the bytes are no query.
 pub(super) fn answer(zone: &Zone, query: &[u8], channel: Channel, outside: &mut Outside) -> Option<Answer> {
     let query = Packet::parse(query).ok().filter(|it| !it.has_flags(PacketFlag::RESPONSE))?;
-    let mut reply = Packet::new_reply(query.id());
+    let (mut reply, mut failure) = (Packet::new_reply(query.id()), None);
     reply.set_flags(PacketFlag::AUTHORITATIVE_ANSWER | PacketFlag::RECURSION_AVAILABLE);
     if query.has_flags(PacketFlag::RECURSION_DESIRED) {
         reply.set_flags(PacketFlag::RECURSION_DESIRED);
     }
     *reply.rcode_mut() = match &query.questions[..] {
         _ if query.opcode() != OPCODE::StandardQuery => RCODE::NotImplemented,
-        [_] if outside.ask_machine(|machine| machine.fails_lookup().into()) != 0 => RCODE::ServerFailure,
+        [_] if outside.ask_machine(|machine| machine.fails_lookup().into()) != 0 => {
+            failure = Some(IoError::Lookup);
+            RCODE::ServerFailure
+        }
         [question] => {
-            let records = records(zone, &question.qname.to_string(), channel, Random(outside.random.bits()));
+            let (name, peers) = (question.qname.to_string(), zone.peers.iter().filter(|peer| peer.is_container));
+            let containers = Vec::from_iter(peers.filter_map(|it| Some((it.process, outside.container(it.process)?))));
+            let records = records(zone, &name, &containers, channel, Random(outside.random.bits()));
+            if records.is_empty() {
+                let stopped = zone.named(&name, &containers).first().map(|(peer, _)| peer.process);
+                failure = stopped.map(|peer| IoError::Connection { peer, socket: None });
+            }
             let is_wanted = |it: &&RData<'_>| [QTYPE::ANY, QTYPE::TYPE(it.type_code())].contains(&question.qtype);
-            let record = |it| ResourceRecord::new(question.qname.clone(), CLASS::IN, TTL, it);
+            let ttl = if zone.is_dockers { DOCKER_TTL } else { TTL };
+            let record = |it| ResourceRecord::new(question.qname.clone(), CLASS::IN, ttl, it);
             reply.answers.extend(records.iter().filter(is_wanted).cloned().map(record));
             if records.is_empty() { RCODE::NameError } else { RCODE::NoError }
         }
         _ => RCODE::FormatError,
     };
     reply.questions.clone_from(&query.questions);
-    let has_failed = reply.rcode() == RCODE::ServerFailure;
     let most = if channel == Channel::Tcp { u16::MAX.into() } else { DATAGRAM_BYTES };
-    Some(Answer { bytes: encode(reply, most)?, has_failed })
+    Some(Answer { bytes: encode(reply, most)?, failure })
 }
 
 /// All records of a name.
-fn records<'z>(zone: &'z Zone, name: &str, channel: Channel, order: Random) -> Vec<RData<'z>> {
+fn records<'z>(zone: &'z Zone, name: &str, containers: &Containers, channel: Channel, order: Random) -> Vec<RData<'z>> {
     if let Some(address) = reversed_address(name) {
         return Vec::from_iter(zone.name_of(address).map(|name| RData::PTR(PTR(Name::new_unchecked(name)))));
     }
@@ -70,7 +82,7 @@ fn records<'z>(zone: &'z Zone, name: &str, channel: Channel, order: Random) -> V
         IpAddr::V4(address) => RData::A(A::from(address)),
         IpAddr::V6(address) => RData::AAAA(AAAA::from(address)),
     };
-    let mut records = Vec::from_iter(zone.addresses(name, || order).into_iter().map(record));
+    let mut records = Vec::from_iter(zone.addresses(name, containers, || order).into_iter().map(record));
     // musl keeps the order only if all addresses are IPv4. Otherwise it always picks the replica that is numbered most
     // like its own node.
     if channel == Channel::PairedUdp && records.len() > 2 {
@@ -104,6 +116,10 @@ fn encode(mut reply: Packet<'_>, most: usize) -> Option<Vec<u8>> {
 }
 
 impl Net {
+    pub fn name_server(&self) -> SocketAddr {
+        if self.zone.is_dockers { DOCKER_NAME_SERVER } else { NAME_SERVER }
+    }
+
     /// Answers a datagram without a packet, which keeps a lookup cheap. The sending thread waits for it instead.
     pub(super) fn answer_datagram(
         &mut self,
@@ -115,10 +131,10 @@ impl Net {
     ) {
         let udp = self.udp(id);
         let channel = if udp.path.is_none() && !udp.input.is_empty() { Channel::PairedUdp } else { Channel::Udp };
-        let Some(Answer { bytes, has_failed }) = answer(&self.zone, query, channel, outside) else { return };
-        self.has_failed_lookup |= has_failed;
-        let envelope = Envelope { from: NAME_SERVER, to: local.ip(), class: 0, arrived: outside.now };
-        let hosts = Hosts { from: NAME_SERVER.ip(), to: local.ip() };
+        let Some(Answer { bytes, failure }) = answer(&self.zone, query, channel, outside) else { return };
+        self.failed_lookup = failure;
+        let envelope = Envelope { from: self.name_server(), to: local.ip(), class: 0, arrived: outside.now };
+        let hosts = Hosts { from: self.name_server().ip(), to: local.ip() };
         self.deliver(id, envelope, Body::Datagram { hosts, data: bytes.into() }, changed);
         outside.owed = outside.owed.max(LOOKUP_TIME).max(self.lookup_time.draw(outside));
     }
@@ -126,7 +142,7 @@ impl Net {
     /// Answers the queries that have arrived on a connection, if it is the name server's. Each follows its length.
     #[inline]
     pub(super) fn serve_names(&mut self, id: SocketId, outside: &mut Outside) {
-        if self.connection(id).path.local == NAME_SERVER {
+        if self.name_server() == self.connection(id).path.local {
             self.answer_stream(id, outside);
         }
     }
@@ -193,8 +209,8 @@ mod tests {
     use std::assert_matches;
 
     fn zone(nodes: u32) -> Zone {
-        let peer = |nth| Peer { name: format!("web-{nth}"), role: "web", process: ProcessId(nth) };
-        Zone { peers: (0..nodes).map(peer).collect(), aliases: Vec::new() }
+        let peer = |nth| Peer { name: format!("web-{nth}"), role: "web", process: ProcessId(nth), is_container: false };
+        Zone { peers: (0..nodes).map(peer).collect(), ..Zone::default() }
     }
 
     fn query(name: &str, kind: TYPE) -> Vec<u8> {

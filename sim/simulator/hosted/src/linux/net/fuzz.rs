@@ -63,7 +63,7 @@ fn sockets(outside: &mut Outside) -> Net {
     }
     net.listen(listener, 1, &mut outside.random).expect("it is bound");
     for id in [first, second] {
-        net.connect(id, (crate::addresses::v4(PEER), PORT).into(), outside).expect("the peer exists");
+        net.connect(id, (crate::addresses::v4(PEER, 0), PORT).into(), outside).expect("the peer exists");
     }
     net.connection(second).tuning.receive_bytes = 8;
     net

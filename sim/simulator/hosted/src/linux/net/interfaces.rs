@@ -30,7 +30,7 @@ pub(crate) struct Interface {
 impl Net {
     pub fn interfaces(&self) -> [Interface; 2] {
         const UP: i32 = IFF_UP | IFF_RUNNING | IFF_LOWER_UP;
-        let [a, b, c, d] = addresses::v4(self.me).octets();
+        let [a, b, c, d] = self.address.octets();
         let loopback = Interface {
             index: LOOPBACK_INDEX,
             name: LOOPBACK.to_str().expect("the name is ASCII"),
@@ -51,7 +51,7 @@ impl Net {
             // Servers derive their ids from this address, so each node has its own. It is locally administered.
             mac: [2, 0, a, b, c, d],
             mtu: self.profile.payload_bytes.min(65_535) as u32,
-            v4: addresses::v4(self.me),
+            v4: self.address,
             broadcast: Some(addresses::BROADCAST),
             v6: addresses::v6(self.me),
             v6_prefix: 64,

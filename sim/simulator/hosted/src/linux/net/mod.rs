@@ -49,11 +49,12 @@ use contract::{ProcessId, Time};
 use options::Options;
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
-use std::net::SocketAddr;
+use std::net::{Ipv4Addr, SocketAddr};
 use tuning::Profile;
 
 pub use dns::LookupTime;
 pub use orphans::Orphans;
+pub use ports::ListedSocket;
 
 /// The most sockets of a node, with those that are half open, not yet accepted, or closing. It is above `fs.nr_open`.
 const SOCKETS_MAX: usize = 1 << 21;
@@ -94,6 +95,8 @@ enum Kind {
 
 pub struct Net {
     me: ProcessId,
+    /// Its IPv4 address.
+    pub(super) address: Ipv4Addr,
     processes: u32,
     profile: Profile,
     sockets: Vec<Option<Socket>>,
@@ -105,8 +108,8 @@ pub struct Net {
     journal: Vec<orphans::Snapshot>,
     zone: Zone,
     pub(super) lookup_time: LookupTime,
-    /// Whether the running call has asked the name server in vain.
-    has_failed_lookup: bool,
+    /// Why the running call has asked the name server in vain, if it has.
+    failed_lookup: Option<super::IoError>,
     time_wait: time_wait::TimeWait,
     /// The descriptions that were on their way to sockets that have been closed, until they are released.
     pub(super) undelivered: Vec<Handle>,
@@ -123,6 +126,7 @@ impl Net {
         Net {
             is_served: setup.is_served_by_observer(),
             zone: Zone::of(setup),
+            address: crate::addresses::v4(setup.me, setup.generation),
             ..Net::of(setup.me, setup.processes.len() as u32, outside)
         }
     }
@@ -131,6 +135,7 @@ impl Net {
         let profile = Profile::draw(outside);
         Net {
             me,
+            address: crate::addresses::v4(me, 0),
             processes,
             profile,
             sockets: vec![],
@@ -140,7 +145,7 @@ impl Net {
             journal: vec![],
             zone: Zone::default(),
             lookup_time: LookupTime::default(),
-            has_failed_lookup: false,
+            failed_lookup: None,
             time_wait: time_wait::TimeWait::default(),
             undelivered: vec![],
             netlinks: BTreeMap::new(),
@@ -233,6 +238,8 @@ impl Net {
     #[inline]
     fn receive(&mut self, from: ProcessId, packet: Packet, outside: &mut Outside, changed: &mut Changed) {
         match packet.body {
+            Body::Syn { hosts, .. } | Body::Datagram { hosts, .. } | Body::Classed { hosts, .. }
+                if self.zone.is_dockers && self.is_former_address(hosts.to, from) => {}
             Body::Datagram { .. } | Body::Classed { .. } | Body::Unreachable(_) => {
                 self.receive_udp(from, packet, outside, changed);
             }

@@ -4,7 +4,7 @@ use super::pair::Style;
 use super::tuning::{Keepalive, LARGE, Tuning};
 use super::{Kind, Net, Socket};
 use crate::abi::names;
-use crate::addresses::{self, ETHERNET_INDEX, LOOPBACK_INDEX};
+use crate::addresses::{ETHERNET_INDEX, LOOPBACK_INDEX};
 use crate::linux::call::{Stop, decline, errno, lack};
 use crate::linux::ids::SocketId;
 use contract::{Duration, ProcessId};
@@ -330,7 +330,7 @@ impl Net {
 
     pub(super) fn option(&mut self, id: SocketId, key: Key) -> Result<Vec<u8>, Stop> {
         let sizes = self.profile.sizes;
-        let own = addresses::v4(self.me);
+        let own = self.address;
         let mtu = self.profile.payload_bytes.min(65_535) as i32;
         let socket = &mut self[id];
         socket.check_level(key.level, libc::EOPNOTSUPP)?;

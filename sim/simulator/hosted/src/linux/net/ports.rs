@@ -7,6 +7,7 @@ use crate::addresses;
 use crate::linux::call::{Stop, errno};
 use crate::linux::ids::SocketId;
 use crate::outside::{Outside, Random};
+use contract::ProcessId;
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr};
 use std::ops::Range;
 
@@ -24,6 +25,16 @@ pub struct Binding {
     transport: Transport,
     port: u16,
     socket: SocketId,
+}
+
+/// A row of `/proc/net/tcp` or one of its relatives.
+pub struct ListedSocket {
+    pub is_udp: bool,
+    pub local: SocketAddr,
+    pub remote: SocketAddr,
+    /// Its number in linux/tcp_states.h.
+    pub state: u8,
+    pub inode: usize,
 }
 
 impl Socket {
@@ -67,6 +78,23 @@ impl Socket {
 }
 
 impl Net {
+    pub fn listed_sockets(&self) -> Vec<ListedSocket> {
+        let row = |(id, socket): (usize, &Option<Socket>)| {
+            let socket = socket.as_ref()?;
+            let state = match &socket.kind {
+                _ if socket.remote().is_some() => 1,
+                Kind::Connection(connection) if connection.state == State::SynSent => 2,
+                Kind::Udp(_) if socket.bound.is_some() => 7,
+                Kind::Listener(_) => 10,
+                _ => return None,
+            };
+            let remote = socket.remote().unwrap_or(SocketAddr::new(socket.wildcard(), 0));
+            let [local, remote] = [socket.local(), remote].map(|address| socket.shown(address));
+            Some(ListedSocket { is_udp: socket.transport() == Transport::Udp, local, remote, state, inode: id + 1 })
+        };
+        self.sockets.iter().enumerate().filter_map(row).collect()
+    }
+
     pub(super) fn holders(&self, transport: Transport, port: u16) -> impl Iterator<Item = SocketId> + Clone {
         let binding = |socket| Binding { transport, port, socket: SocketId(socket) };
         self.bindings.range(binding(0)..=binding(usize::MAX)).map(|binding| binding.socket)
@@ -93,7 +121,17 @@ impl Net {
     }
 
     pub(super) fn is_mine(&self, ip: IpAddr) -> bool {
-        ip.is_loopback() || addresses::owner(ip, self.processes) == Some(self.me)
+        ip.is_loopback() || ip.to_canonical() == self.address || ip == addresses::v6(self.me)
+    }
+
+    fn owner(&self, ip: IpAddr) -> Option<ProcessId> {
+        addresses::owner(ip, self.processes, |process| self.zone.is_container(process))
+    }
+
+    /// Whether a packet was meant for a container that this one has replaced. Other senders use its published ports, which
+    /// stay the same.
+    pub(super) fn is_former_address(&self, ip: IpAddr, sender: ProcessId) -> bool {
+        !self.is_mine(ip) && self.owner(ip).is_some() && self.zone.is_container(sender)
     }
 
     /// `bind` as the program calls it, which also minds `TIME_WAIT`.
@@ -180,7 +218,7 @@ impl Net {
     pub(super) fn route(&mut self, id: SocketId, remote: SocketAddr, random: &mut Random) -> Result<Path, Stop> {
         let ip = remote.ip().to_canonical();
         let (loopback, own): (IpAddr, IpAddr) = match ip {
-            IpAddr::V4(_) => (Ipv4Addr::LOCALHOST.into(), addresses::v4(self.me).into()),
+            IpAddr::V4(_) => (Ipv4Addr::LOCALHOST.into(), self.address.into()),
             IpAddr::V6(_) => (Ipv6Addr::LOCALHOST.into(), addresses::v6(self.me).into()),
         };
         let ip = if ip.is_unspecified() { loopback } else { ip };
@@ -188,7 +226,7 @@ impl Net {
         if is_group && !ip.is_multicast() && !self[id].options.is_on(libc::SOL_SOCKET, libc::SO_BROADCAST) {
             return errno(libc::EACCES);
         }
-        let peer = if ip.is_loopback() || is_group { Some(self.me) } else { addresses::owner(ip, self.processes) };
+        let peer = if ip.is_loopback() || is_group { Some(self.me) } else { self.owner(ip) };
         let Some(peer) = peer else { return errno(libc::ENETUNREACH) };
         let bound = self.ensure_bound(id, random)?;
         let source = match bound.ip() {

@@ -4,7 +4,6 @@ use super::connection::{Connection, Path, State};
 use super::options::Options;
 use super::ports::Transport;
 use super::{Changed, Kind, Net, SOCKETS_MAX, Socket, reject};
-use crate::addresses::NAME_SERVER;
 use crate::linux::call::{Stop, errno};
 use crate::linux::ids::{Handle, SocketId};
 use crate::outside::{Outside, Random};
@@ -131,7 +130,7 @@ impl Net {
         let local: SocketAddr = (hosts.to, packet.ports.to).into();
         let remote = (hosts.from, packet.ports.from).into();
         let (family, options) = match self.addressee(Transport::Tcp, local, remote) {
-            _ if local == NAME_SERVER || self.is_served => (libc::AF_INET, Options::default()),
+            _ if local == self.name_server() || self.is_served => (libc::AF_INET, Options::default()),
             Some(listener) if self.listener(listener).is_full() => return,
             Some(listener) => (self[listener].family, self[listener].options.clone()),
             None => return reject(from, packet, outside),
@@ -146,7 +145,7 @@ impl Net {
     /// Takes the segment that ends a handshake, and returns the listener.
     fn complete(&mut self, id: SocketId, segment: Segment, outside: &mut Outside) -> Option<Handle> {
         let Path { local, remote, .. } = self.connection(id).path;
-        if local == NAME_SERVER || self.is_served {
+        if local == self.name_server() || self.is_served {
             self.establish(id, segment, outside);
             return None;
         }

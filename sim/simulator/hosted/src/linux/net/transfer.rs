@@ -12,7 +12,7 @@ use crate::abi::messages::Batch;
 use crate::abi::syscall::{Incoming, Outgoing};
 use crate::linux::call::{Call, Reply, Stop, Wait, duration, errno, lack};
 use crate::linux::ids::{Handle, SocketId};
-use crate::linux::{IoError, Observation, Os, Transfer};
+use crate::linux::{Observation, Os, Transfer};
 use contract::Duration;
 use libc::{MSG_DONTWAIT, MSG_PEEK, MSG_TRUNC, MSG_WAITALL};
 
@@ -308,8 +308,8 @@ impl Os {
             Kind::Udp(_) => {
                 let to = to.map(|address| self.address(id, address)).transpose()?;
                 let sent = self.net.send_udp(id, from, to, control, &mut self.outside, &mut self.changed);
-                if std::mem::take(&mut self.net.has_failed_lookup) {
-                    self.observe(Observation::Error(IoError::Lookup));
+                if let Some(error) = self.net.failed_lookup.take() {
+                    self.observe(Observation::Error(error));
                 }
                 return sent;
             }

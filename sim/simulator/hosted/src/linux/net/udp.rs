@@ -7,7 +7,7 @@ use super::ports::Transport;
 use super::queue::{Datagram, Datagrams, Envelope, Origin};
 use super::{Changed, ERROR, HUNG_UP, Kind, Net, READ_CLOSED, reject, when};
 use crate::abi::memory::Source;
-use crate::addresses::{NAME_SERVER, is_group};
+use crate::addresses::is_group;
 use crate::linux::call::{Reply, errno};
 use crate::linux::descriptors::{READABLE, WRITABLE};
 use crate::linux::ids::SocketId;
@@ -84,7 +84,7 @@ impl Net {
         } else if self.udp(id).is_write_shut {
             return errno(libc::EPIPE);
         }
-        if remote == NAME_SERVER {
+        if remote == self.name_server() {
             self.answer_datagram(id, local, &from.gather(0, len)?, outside, changed);
             return Ok(len);
         }

@@ -69,7 +69,14 @@ impl Os {
             return errno(libc::EINVAL);
         } else if is_path(&name) {
             let inode = self.inode_at(&name)?;
-            self.net.ends(|end| end.inode == Some(inode)).pop()
+            let found = self.net.ends(|end| end.inode == Some(inode)).pop();
+            if found.is_none() && self.is_socket_of_another(inode) {
+                return crate::linux::call::refuse(
+                    "a Unix socket of another container in a shared volume",
+                    "let the two talk over TCP, as with an override file of Compose",
+                );
+            }
+            found
         } else {
             self.net.abstract_holder(&name, style)
         };

@@ -186,7 +186,7 @@ impl FaultEntry {
     pub(crate) fn can_be_long(&self) -> bool {
         let is_outage = self.is(|kind| kind.is_outage() && kind != FaultKind::Zombie);
         is_outage
-            && self.variant() != Some(FaultVariant::Child)
+            && !matches!(self.variant(), Some(FaultVariant::Child | FaultVariant::LateStart))
             && self.is_untimed()
             && self.options.points != Some(true)
     }

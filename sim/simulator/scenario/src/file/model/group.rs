@@ -31,6 +31,8 @@ pub struct NodeGroup {
     pub(crate) is_spared: bool,
     /// Whether it is an outside service.
     pub(crate) is_outside: bool,
+    /// Known before its program is read.
+    pub(crate) has_image: bool,
 }
 
 /// A table `[program.ROLE]`. Copies of a scenario share its contents.
@@ -56,6 +58,7 @@ impl NodeGroup {
             program: None,
             is_spared: false,
             is_outside: false,
+            has_image: false,
         }
     }
 

@@ -1,6 +1,7 @@
 //! The files that a scenario was read from, and what reading them has changed.
 
 use crate::file::Scenario;
+use contract::program::MountBase;
 use std::path::{Path, PathBuf};
 
 impl Scenario {
@@ -21,7 +22,7 @@ impl Scenario {
         files.extend(self.groups.iter().flat_map(|group| &group.program).flat_map(|it| it.copied.values().cloned()));
         files.extend(self.secrets.iter().map(|it| it.path.clone()));
         files.extend(self.executable_files());
-        files.extend(self.executables().flat_map(|it| it.mounts.values().cloned()));
+        files.extend(self.mounted().map(Path::to_owned).chain(self.compose_files.iter().cloned()));
         files
     }
 
@@ -29,11 +30,16 @@ impl Scenario {
     pub fn input_folders(&self) -> Vec<&Path> {
         let projects = self.applications().filter_map(|it| it.project.as_deref()).map(Path::new);
         let roots = self.executables().filter_map(|it| Some(&*it.container.as_ref()?.image.root));
-        self.executables()
-            .flat_map(|it| it.mounts.values().map(PathBuf::as_path))
-            .chain(projects)
-            .chain(roots)
-            .collect()
+        self.mounted().chain(projects).chain(roots).collect()
+    }
+
+    fn mounted(&self) -> impl Iterator<Item = &Path> {
+        let volumes = self.executables().flat_map(|it| &it.container).flat_map(|it| &it.mounts);
+        let bound = volumes.filter_map(|mount| match &mount.base {
+            MountBase::Folder(source) | MountBase::File(source) => Some(source),
+            MountBase::Empty | MountBase::Image(..) => None,
+        });
+        self.executables().flat_map(|it| it.mounts.values()).chain(bound).map(PathBuf::as_path)
     }
 
     /// Where it differs from what its file says.
@@ -45,6 +51,6 @@ impl Scenario {
         let origin = self.shrunk_from().map_or("", |origin| &origin.path);
         let overruled = self.overruled.iter().map(|what| format!("{path} follows {origin}, which {what}"));
         let missing = self.groups.iter().flat_map(|group| &group.program).flat_map(|program| &program.missing);
-        missing.map(fallback).chain(overruled).collect()
+        missing.map(fallback).chain(overruled).chain(self.warnings.iter().cloned()).collect()
     }
 }

@@ -1,6 +1,7 @@
 //! A parsed and checked scenario: everything that defines a run except its seed.
 
 mod checkpoints;
+mod containers;
 mod disk;
 mod entry;
 mod group;
@@ -75,6 +76,10 @@ pub struct Scenario {
     pub(crate) origin: Option<Arc<Scenario>>,
     /// What the user's scenario says against the values of this shrunk file.
     pub(crate) overruled: Vec<String>,
+    /// What its Compose files or its mounts have that a run does not follow.
+    pub(crate) warnings: Vec<String>,
+    /// The files of its key `compose`.
+    pub(crate) compose_files: Vec<PathBuf>,
     /// The optional keys, by table. `file/settings.rs` declares them.
     pub options: Options,
     /// The defaults of an earlier simulator that it has been given.
@@ -183,7 +188,10 @@ impl Scenario {
     /// The targets of a fault or an action that names none. Clients look names up too.
     pub(crate) fn usual_targets(&self, variant: Option<FaultVariant>) -> Vec<NodeId> {
         let hits_clients = variant == Some(FaultVariant::DnsFailure);
-        self.nodes_where(|group, _| !group.is_spared && (hits_clients || group.role.kind == RoleKind::System))
+        let is_fit = |group: &NodeGroup| !variant.is_some_and(FaultVariant::needs_container) || group.has_image;
+        self.nodes_where(|group, _| {
+            !group.is_spared && is_fit(group) && (hits_clients || group.role.kind == RoleKind::System)
+        })
     }
 
     /// The nodes of the roles that have `faults = false`.

@@ -1,6 +1,6 @@
 //! Reads a file such as `.env`, and gives its variables invented values where they may be secrets.
 
-use super::draft::{Draft, literal};
+use super::draft::Draft;
 use crate::cli::Error;
 use std::path::Path;
 use textio::input;
@@ -48,10 +48,9 @@ pub(super) fn is_one(path: &Path) -> bool {
     path.is_file() && !EXAMPLES.contains(&&*name) && (name.starts_with(".env.") || name.ends_with(".env"))
 }
 
-/// What a node gets in its place, as a text of the scenario.
-pub(super) fn stand_in(draft: &mut Draft, path: &Path) -> Result<String, Error> {
-    let variables = read(draft, path)?;
-    let lines =
-        variables.iter().map(|(name, value)| scenario::file::dotenv::line(name, &draft.secrets.value_of(name, value)));
-    Ok(literal(&String::from_iter(lines)))
+/// What a node gets in place of a file with these variables.
+pub(super) fn stand_in(draft: &mut Draft, variables: &[(String, String)]) -> String {
+    let line =
+        |(name, value): &(String, String)| scenario::file::dotenv::line(name, &draft.secrets.value_of(name, value));
+    variables.iter().map(line).collect()
 }

@@ -2,6 +2,7 @@
 
 use super::secrets::Secrets;
 use std::collections::BTreeMap;
+use std::ops::Range;
 use toml::Value;
 
 const FAULTS: &str = r#"fault   = [
@@ -11,7 +12,9 @@ const FAULTS: &str = r#"fault   = [
     { kind = "partition" },
     { kind = "disk_full" },
     { kind = "pause" },
-]
+"#;
+const CONTAINER_FAULTS: &str = r#"    { kind = "process_crash", variant = "recreate" },
+    { kind = "pause", variant = "late_start" },
 "#;
 const EXAMPLE_CHECK: &str = "sqlite3 shop.db 'SELECT id FROM orders'";
 const HOUR: u64 = 3_600;
@@ -19,6 +22,10 @@ const HOUR: u64 = 3_600;
 #[derive(Default)]
 pub(super) struct Draft {
     pub roles: Vec<Role>,
+    /// The Compose files that have its services.
+    pub compose: Vec<String>,
+    /// What those get in place of other files with secrets.
+    pub stand_ins: Vec<(String, String)>,
     pub env: Vec<(String, String)>,
     /// What nodes get in place of the project's `.env`.
     pub dotenv: Vec<(String, String)>,
@@ -34,7 +41,8 @@ pub(super) struct Draft {
 /// A table `[program.ROLE]`.
 pub(super) struct Role {
     pub name: String,
-    pub count: u64,
+    /// `Some` if a Compose file has the rest of it, with whether it runs only once.
+    service: Option<bool>,
     /// The keys are TOML already.
     entries: Vec<(String, Value)>,
     /// The comment above a key.
@@ -47,11 +55,19 @@ impl Role {
     pub fn new(name: &str) -> Role {
         Role {
             name: name.to_owned(),
-            count: 1,
+            service: None,
             entries: Vec::new(),
             comments: BTreeMap::new(),
             proposals: String::new(),
         }
+    }
+
+    pub fn of_service(name: &str, is_once: bool) -> Role {
+        Role { service: Some(is_once), ..Role::new(name) }
+    }
+
+    pub fn is_service(&self) -> bool {
+        self.service.is_some()
     }
 
     pub fn with(mut self, key: &str, value: impl Into<Value>) -> Role {
@@ -81,11 +97,6 @@ impl Role {
         }
     }
 
-    /// Sets an entry of a table such as `env`.
-    pub fn set_in(&mut self, table: &str, name: &str, value: &str) {
-        self.set(&format!("{table}.{}", key(name)), value);
-    }
-
     pub fn get(&self, key: &str) -> Option<&Value> {
         self.entries.iter().find(|(known, _)| known == key).map(|(_, value)| value)
     }
@@ -95,16 +106,19 @@ impl Role {
     }
 
     pub fn is_server(&self) -> bool {
-        (self.has("command") || self.has("image")) && !self.has("once")
+        self.service.map_or(self.has("command") && !self.has("once"), |is_once| !is_once)
     }
 
     /// Whether its name suggests a worker. That decides no more than a comment.
     fn may_scale(&self) -> bool {
         let is_worker = ["worker", "consumer"].iter().any(|word| self.name.to_ascii_lowercase().contains(word));
-        is_worker && self.is_server() && self.count == 1
+        is_worker && self.is_server() && !self.is_service()
     }
 
     fn text(&self) -> String {
+        if self.is_service() && self.entries.is_empty() && self.proposals.is_empty() {
+            return String::new();
+        }
         let mut text = format!("\n[program.{}]\n", self.name);
         for (key, value) in &self.entries {
             text.extend(self.comments.get(&**key).map(|comment| format!("# {comment}\n")));
@@ -160,7 +174,7 @@ impl Draft {
             self.roles.push(Role::new(name));
             self.roles.len() - 1
         });
-        let command = if self.roles[index].has("image") { command.clone() } else { self.for_own_machine(command) };
+        let command = if self.roles[index].is_service() { command.clone() } else { self.for_own_machine(command) };
         let command = self.secrets.hide_given(&command);
         self.roles[index].set("finally.received", command);
     }
@@ -168,32 +182,26 @@ impl Draft {
     /// A command that works beside `docker compose up`, for a node of its own.
     fn for_own_machine(&mut self, command: &str) -> String {
         let mut command = command.to_owned();
-        for (port, (role, target)) in &self.published {
-            let is_apart = |c: char| !c.is_ascii_alphanumeric() && !"-._".contains(c);
-            for host in ["localhost", "127.0.0.1", "0.0.0.0"] {
-                let (old, new) = (format!("{host}:{port}"), format!("{role}:{target}"));
-                let is_whole = |at: &usize| {
-                    command[..*at].chars().next_back().is_none_or(is_apart)
-                        && !command[at + old.len()..].starts_with(|c: char| c.is_ascii_digit())
-                };
-                let places = Vec::from_iter(command.rmatch_indices(&old).map(|(at, _)| at).filter(is_whole));
-                self.notes
-                    .extend(places.first().map(|_| format!("{old} has become {new}, since nodes publish no ports")));
-                for at in places {
-                    command.replace_range(at..at + old.len(), &new);
-                }
-            }
+        for (place, port) in local_addresses(&command).into_iter().rev() {
+            let Some((role, target)) = self.published.get(&port) else { continue };
+            let (old, new) = (&command[place.clone()], format!("{role}:{target}"));
+            let note = format!("{old} has become {new}, since nodes publish no ports");
+            self.notes.extend(Some(note).filter(|note| !self.notes.contains(note)));
+            command.replace_range(place, &new);
         }
         command
     }
 
     /// `now` is in seconds since 1970.
     pub fn text(&self, now: u64) -> String {
-        let mut text = format!("project = \".\"\nseeds   = \"0..100\"\ndate    = \"{}\"\n", date(now));
-        text += FAULTS;
-        for role in self.roles.iter().filter(|role| role.count > 1) {
-            text += &format!("nodes.{} = {}\n", role.name, role.count);
-        }
+        let mut text = match &self.compose[..] {
+            [] => String::new(),
+            [file] => format!("compose = {}\n", Value::from(&**file)),
+            files => format!("compose = {}\n", Value::from(files.to_vec())),
+        };
+        text += &format!("project = \".\"\nseeds   = \"0..100\"\ndate    = \"{}\"\n", date(now));
+        let has_containers = self.roles.iter().any(|role| role.is_service() && role.is_server());
+        text.extend([FAULTS, if has_containers { CONTAINER_FAULTS } else { "" }, "]\n"]);
         for role in self.roles.iter().filter(|role| role.may_scale()) {
             text += &format!(
                 "# If several may run at once, let each seed draw their number:\n# nodes.{} = \"1..2\"\n",
@@ -209,8 +217,12 @@ impl Draft {
         for (name, value) in &self.dotenv {
             text += &format!("dotenv.{} = {}\n", key(name), Value::from(&**value));
         }
+        for (path, contents) in &self.stand_ins {
+            text += &format!("stand_ins.{} = {}\n", key(path), Value::from(&**contents));
+        }
         text.extend(self.roles.iter().map(Role::text));
         if !self.roles.iter().any(|role| role.has("finally.received")) {
+            text += if self.compose.is_empty() { "" } else { "\n# [program.SERVICE]\n" };
             text += "# On the node that has the results, print the id of each step that took effect:\n";
             text += &format!("# finally.received = {}\n", Value::from(EXAMPLE_CHECK));
         }
@@ -224,6 +236,27 @@ impl Draft {
         }
         text
     }
+}
+
+/// Where a command names this machine, each with the port. That of a URL may follow from its scheme.
+fn local_addresses(command: &str) -> Vec<(Range<usize>, u16)> {
+    let is_in_name = |c: char| c.is_ascii_alphanumeric() || "-._".contains(c);
+    let hosts = ["localhost", "127.0.0.1", "0.0.0.0"].into_iter().flat_map(|host| command.match_indices(host));
+    let mut found = Vec::from_iter(hosts.filter_map(|(start, host)| {
+        let (before, after) = (&command[..start], &command[start + host.len()..]);
+        let digits =
+            after.strip_prefix(':').map(|rest| &rest[..rest.find(|c: char| !c.is_ascii_digit()).unwrap_or(rest.len())]);
+        let port = match digits {
+            _ if before.ends_with(is_in_name) || after.starts_with(is_in_name) => return None,
+            Some(digits) => digits.parse().ok()?,
+            None if before.ends_with("https://") => 443,
+            None if before.ends_with("http://") || after.starts_with('/') && !before.ends_with(['/', '@']) => 80,
+            None => return None,
+        };
+        Some((start..start + host.len() + digits.map_or(0, |it| it.len() + 1), port))
+    }));
+    found.sort_by_key(|(place, _)| place.start);
+    found
 }
 
 /// A full hour that is at least an hour away. A set-up runs before it, and even then a certificate from a moment ago is valid.
@@ -248,5 +281,8 @@ mod tests {
         let mut draft = Draft { published: BTreeMap::from([(80, ("web".to_owned(), 8000))]), ..Draft::default() };
         let command = "curl http://localhost:80/a 127.0.0.1:80 localhost:8080 my.localhost:80";
         assert_eq!(draft.for_own_machine(command), "curl http://web:8000/a web:8000 localhost:8080 my.localhost:80");
+        let command = "curl localhost/a 'http://localhost' https://localhost/ redis://localhost/0 -h localhost";
+        let expected = "curl web:8000/a 'http://web:8000' https://localhost/ redis://localhost/0 -h localhost";
+        assert_eq!(draft.for_own_machine(command), expected);
     }
 }

@@ -35,6 +35,9 @@ pub struct ExistingArgs {
     /// A Compose file to read, even beside a Procfile or --command. Repeat it for each that overrides the first.
     #[arg(long, value_name = "FILE")]
     compose: Vec<PathBuf>,
+    /// A command that runs once in a service of the Compose file before the servers start, as with `docker compose run`.
+    #[arg(long, value_name = "SERVICE=COMMAND", value_parser = pair)]
+    once: Vec<(String, String)>,
     /// Services to run from this machine's programs, with DATABASE_URL and REDIS_URL for all nodes.
     #[arg(long, value_name = "SERVICES", value_delimiter = ',')]
     with: Vec<Service>,
@@ -60,9 +63,10 @@ fn pair(text: &str) -> Result<(String, String), String> {
 impl ExistingArgs {
     /// Whether the user wants a scenario for this folder, and no new project.
     pub fn applies_to(&self, folder: &Path) -> bool {
-        let ExistingArgs { command, compose, with, step, received, env } = self;
-        let has_flags =
-            command.len() + compose.len() + with.len() + env.len() > 0 || step.is_some() || received.is_some();
+        let ExistingArgs { command, compose, once, with, step, received, env } = self;
+        let has_flags = command.len() + compose.len() + once.len() + with.len() + env.len() > 0
+            || step.is_some()
+            || received.is_some();
         has_flags || folder.join(PROCFILE).exists() || compose::find(folder).is_some()
     }
 }
@@ -77,19 +81,19 @@ pub fn new_scenario(session: &mut Session<'_, '_>, folder: &Path, args: &Existin
     let draft = make_draft(folder, args)?;
     let now = SystemTime::UNIX_EPOCH.elapsed().unwrap_or_default();
     let text = draft.text(now.as_secs());
-    let check = || Scenario::parse(&shown, &text, session.registry).map(drop).map_err(Error::InvalidFile);
-    // A mistake in a flag is corrected by running the command again, but one in a translation by editing the file.
-    let is_translated = draft.roles.iter().any(|role| role.has("image"));
-    if !is_translated {
+    let check =
+        || Scenario::parse(&shown, &text, session.registry).map(|it| it.load_warnings()).map_err(Error::InvalidFile);
+    // A mistake in a flag is corrected by running the command again, but one in a service by editing a file.
+    if draft.compose.is_empty() {
         check()?;
     }
     write_file(&path, text.as_bytes())?;
-    let checked = if draft.preparations.is_empty() { check() } else { Ok(()) };
+    let checked = if draft.preparations.is_empty() { check() } else { Ok(Vec::new()) };
     let servers = draft.roles.iter().filter(|role| role.is_server());
     let names = Vec::from_iter(servers.map(|role| &*role.name)).join(", ");
     let console = &mut session.console;
     console.say(format!("made {shown}, in which each server has a machine and a host name of its own: {names}"));
-    for note in draft.notes.iter().map(String::as_str).chain(draft.secrets.note()) {
+    for note in draft.notes.iter().chain(checked.iter().flatten()).map(String::as_str).chain(draft.secrets.note()) {
         console.say(note);
     }
     checked?;
@@ -127,8 +131,14 @@ fn make_draft(folder: &Path, args: &ExistingArgs) -> Result<Draft, Error> {
     }
     for (name, command) in &args.command {
         let command = draft.secrets.hide_given(command);
-        draft.add(Role::new(name).with("command", command));
+        let role = if draft.roles.iter().any(|it| it.name == *name && it.is_service()) {
+            Role::of_service(name, false)
+        } else {
+            Role::new(name)
+        };
+        draft.add(role.with("command", command));
     }
+    add_commands(&mut draft, &args.once)?;
     let services = Vec::from_iter(Service::ALL.into_iter().filter(|it| args.with.contains(it)));
     let stores = services.iter().map(|service| service.add_to(&mut draft)).collect::<Result<Vec<_>, _>>()?;
     if !is_compose {
@@ -148,6 +158,17 @@ fn make_draft(folder: &Path, args: &ExistingArgs) -> Result<Draft, Error> {
     }
     draft.add_test(args.step.as_deref(), args.received.as_ref());
     Ok(draft)
+}
+
+fn add_commands(draft: &mut Draft, commands: &[(String, String)]) -> Result<(), Error> {
+    for (name, _) in commands {
+        let own = commands.iter().filter(|(other, _)| other == name);
+        let all = Vec::from_iter(own.map(|(_, command)| draft.secrets.hide_given(command)));
+        let role = draft.roles.iter_mut().find(|role| role.name == *name && role.is_service());
+        role.ok_or_else(|| Error::usage(format!("--once: no Compose file has a service `{name}`")))?
+            .set_list("run_once", all);
+    }
+    Ok(())
 }
 
 /// A placeholder asks for a real secret, and stays.

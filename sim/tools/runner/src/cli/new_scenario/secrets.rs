@@ -41,6 +41,12 @@ impl Secrets {
         self.public.extend(words(text, is_letter).map(|word| text[word].to_owned()));
     }
 
+    /// Takes a text that programs get as it is. So a password in it must stay the same everywhere else.
+    pub fn add_committed(&mut self, text: &str) {
+        self.add_public(text);
+        self.ordinary.extend(words(text, is_in_piece).map(|piece| text[piece].to_owned()));
+    }
+
     /// Notes the passwords in a command, so that they are also recognised elsewhere.
     pub fn learn(&mut self, text: &str) {
         let found = passwords(text).into_iter().filter(|it| it.len() >= DISTINCT_BYTES);
@@ -83,16 +89,6 @@ impl Secrets {
         let mut places = [self.known_places(text), passwords(text)].concat();
         places.extend(Vec::from_iter(self.foreign_pieces(text, &places)));
         self.replace(text, places)
-    }
-
-    /// Like `hide` for each argument, of which one may say that the next is a password.
-    pub fn hide_arguments(&mut self, arguments: &[String]) -> Vec<String> {
-        let previous = |nth: usize| nth.checked_sub(1).map_or("", |it| &*arguments[it]);
-        let hide = |(nth, word): (usize, &String)| match is_password_flag(previous(nth), &arguments.join(" ")) {
-            true if is_value(word) => literal(&self.invent(word)),
-            _ => self.hide(word),
-        };
-        arguments.iter().enumerate().map(hide).collect()
     }
 
     /// A step or a check, whose placeholders stay. A password that only it has must be one of the application's own.

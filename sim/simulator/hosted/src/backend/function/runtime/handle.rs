@@ -22,7 +22,7 @@ pub(super) fn begin(setup: &Setup) {
 }
 
 pub(super) fn zone() -> &'static Zone {
-    static EMPTY: Zone = Zone { peers: Vec::new(), aliases: Vec::new() };
+    static EMPTY: Zone = Zone { peers: Vec::new(), aliases: Vec::new(), is_dockers: false };
     CLUSTER.get().map_or(&EMPTY, |cluster| &cluster.zone)
 }
 

@@ -18,7 +18,7 @@ pub(super) unsafe extern "C" fn getifaddrs(result: *mut *mut ifaddrs) -> i32 {
     let node = handle::node();
     let me = handle::zone().peers.iter().find(|peer| peer.name == node).map(|peer| peer.process);
     let mut all: Vec<IpAddr> = vec![Ipv4Addr::LOCALHOST.into()];
-    all.extend(me.map(|me| IpAddr::V4(addresses::v4(me))));
+    all.extend(me.map(|me| IpAddr::V4(addresses::v4(me, 0))));
     all.push(Ipv6Addr::LOCALHOST.into());
     all.extend(me.map(|me| IpAddr::V6(addresses::v6(me))));
     let mut first = null_mut();

@@ -28,7 +28,7 @@ fn resolve(name: Option<&str>, flags: i32) -> Vec<IpAddr> {
     if flags & libc::AI_NUMERICHOST != 0 {
         return Vec::new();
     }
-    handle::zone().addresses(name, || Random(handle::random()))
+    handle::zone().addresses(name, &[], || Random(handle::random()))
 }
 
 /// Takes the time of a query, and returns whether it was answered. A node knows its own names without one.

@@ -22,7 +22,7 @@ impl Os {
         let directory = parent(path);
         if !self.is_unmade(directory) {
             return Ok(());
-        } else if directory == TEMPORARY {
+        } else if directory == TEMPORARY && !self.outside.layout.is_mount_point(directory) {
             // Its name is synced along with its entries.
             return self.outside.mkdir(directory).and(self.end_stale_redirect(directory));
         }
@@ -93,7 +93,7 @@ impl Os {
     }
 
     /// Lets the descriptors that read the original see the writes to its copy.
-    fn reopen_readers(&mut self, path: &str, inode: u64) -> Result<(), DiskError> {
+    pub(in crate::linux::files) fn reopen_readers(&mut self, path: &str, inode: u64) -> Result<(), DiskError> {
         for id in (0..self.files.open.len()).map(FileId) {
             if self.files.open[id.0].as_ref().is_some_and(|it| it.inode == inode && matches!(it.kind, Kind::Mounted(_)))
             {
@@ -116,7 +116,7 @@ impl Os {
     pub(in crate::linux::files) fn sync_stand_in(&mut self, inode: u64) -> Result<(), DiskError> {
         let overlay = &self.files.overlay;
         let Some(stand_in) = overlay.stand_in(inode) else { return Ok(()) };
-        let file = self.outside.open(&overlay.redirects[&stand_in.inode].path(), Open::Read)?;
+        let file = self.outside.open(&overlay.redirects[&stand_in.inode].path(&self.outside.layout), Open::Read)?;
         let synced = self.outside.sync(file);
         self.outside.close(file);
         synced

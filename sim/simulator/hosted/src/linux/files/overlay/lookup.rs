@@ -8,6 +8,7 @@ use crate::volume::Volume;
 use contract::DiskError;
 use contract::disk::{Stat, Storage};
 use contract::machine::{DiskTiming, InodeId};
+use std::sync::Arc;
 
 /// The disk numbers its root 0, which programs take for no inode. The numbers below this one are our own.
 const FIRST_INODE: u64 = 2;
@@ -21,7 +22,8 @@ impl Os {
         }
         if self.setup.capabilities.has_mounts && self.outside.stat(RECORDS_FOLDER).is_ok() {
             let names = self.with_timing(DiskTiming::Hidden, |os| os.outside.list(RECORDS_FOLDER))?;
-            for record in names.iter().filter_map(|name| Record::from_name(name)) {
+            let layout = Arc::clone(&self.outside.layout);
+            for record in names.iter().filter_map(|name| Record::from_name(name, &layout)) {
                 self.files.overlay.has_links = self.files.overlay.has_links
                     || record.stand_in.is_some() && matches!(self.provided(&record.lower), Some(Provided::Link(_)));
                 self.files.overlay.remember(record);
@@ -48,7 +50,7 @@ impl Os {
 
     /// The same, for only what has a name on the disk.
     pub(in crate::linux::files) fn stat_stored(&mut self, path: &str) -> Result<Stat, DiskError> {
-        if path == TEMPORARY {
+        if path == TEMPORARY && !self.outside.layout.is_mount_point(path) {
             return Ok(Stat { len: 0, directory: true, inode: TEMPORARY_INODE });
         } else if device(path).is_some() {
             return Ok(Stat { len: 0, directory: false, inode: 0 });

@@ -25,7 +25,7 @@ use std::borrow::Cow;
 use std::collections::{BTreeMap, BTreeSet};
 
 pub use lookup::TEMPORARY_INODE;
-pub use records::{RECORDS_FOLDER, fuzz_record};
+pub use records::{RECORDS_FOLDER, fuzz_record, lower_path_in};
 
 /// The records of a disk. A *lower path* names an entry of the lower layer, and never changes.
 #[derive(Default)]
@@ -73,6 +73,17 @@ impl Overlay {
         lower
     }
 
+    /// The inode numbers of the lower layer for which the disk has an inode.
+    pub fn stored_numbers(&self) -> BTreeSet<u64> {
+        self.disk_inodes.keys().copied().collect()
+    }
+
+    /// Call it when another node may have changed the records.
+    pub fn forget_records(&mut self) {
+        // An open directory needs these, whatever has happened to its name.
+        *self = Overlay { disk_inodes: std::mem::take(&mut self.disk_inodes), ..Overlay::default() };
+    }
+
     /// Call it after any attempt to rename or remove a directory.
     pub fn forget_directories(&mut self) {
         self.directories.clear();
@@ -100,9 +111,9 @@ impl Overlay {
     fn add(&mut self, disk: &mut Outside, path: &str, record: Record) -> Result<(), DiskError> {
         // The further name keeps the inode from being reused by a file that would then show these contents.
         if record.stand_in.is_some_and(|it| it.borrows) {
-            disk.link(path, &record.path())?;
+            disk.link(path, &record.path(&disk.layout))?;
         } else {
-            create_empty(disk, &record.path())?;
+            create_empty(disk, &record.path(&disk.layout))?;
         }
         self.remember(record);
         self.directories.remove(path);
@@ -114,9 +125,9 @@ impl Overlay {
         let inode = disk.stat(path)?.inode;
         let old = self.redirects[&inode].clone();
         // Through `path`, this would also keep a link that the program has not synced.
-        disk.keep_names(&old.path())?;
+        disk.keep_names(&old.path(&disk.layout))?;
         self.add(disk, path, Record { stand_in: Some(StandIn { inode, borrows: false }), ..old.clone() })?;
-        disk.unlink(&old.path())?;
+        disk.unlink(&old.path(&disk.layout))?;
         disk.keep_names(RECORDS_FOLDER)
     }
 
@@ -126,7 +137,7 @@ impl Overlay {
     fn release(&mut self, disk: &mut Outside, inode: u64) -> Result<(), DiskError> {
         let Some(old) = self.redirects.remove(&inode) else { return Ok(()) };
         self.disk_inodes.remove(&inode_of(&old.lower));
-        disk.rename(&old.path(), &Record { stand_in: None, ..old }.path())?;
+        disk.rename(&old.path(&disk.layout), &Record { stand_in: None, ..old }.path(&disk.layout))?;
         disk.keep_names(RECORDS_FOLDER)
     }
 }

@@ -1,5 +1,7 @@
 //! How the disk keeps the overlay's records. Each is a name in a hidden directory, so no damage to data can change it.
 
+use crate::layout::Layout;
+
 pub const RECORDS_FOLDER: &str = ".stormproof-overlay";
 
 /// The lower layer no longer shows the entry at `lower` by itself.
@@ -19,8 +21,9 @@ pub struct StandIn {
 }
 
 impl Record {
-    pub fn path(&self) -> String {
-        let lower = self.lower.replace('%', "%p").replace('/', "%s");
+    /// On a shared disk, all users have the same name for an entry of a shared volume.
+    pub fn path(&self, layout: &Layout) -> String {
+        let lower = layout.stored(&self.lower).replace('%', "%p").replace('/', "%s");
         match self.stand_in {
             Some(StandIn { inode, borrows: true }) => format!("{RECORDS_FOLDER}/borrowed.{inode}.{lower}"),
             Some(StandIn { inode, borrows: false }) => format!("{RECORDS_FOLDER}/copied.{inode}.{lower}"),
@@ -28,7 +31,7 @@ impl Record {
         }
     }
 
-    pub fn from_name(name: &str) -> Option<Record> {
+    pub fn from_name(name: &str, layout: &Layout) -> Option<Record> {
         let (kind, rest) = name.split_once('.')?;
         let (inode, lower) = rest.split_once('.')?;
         let stand_in = match kind {
@@ -36,14 +39,20 @@ impl Record {
             "gone" => None,
             _ => return None,
         };
-        Some(Record { lower: lower.replace("%s", "/").replace("%p", "%"), stand_in })
+        Some(Record { lower: layout.shown(lower.replace("%s", "/").replace("%p", "%")), stand_in })
     }
+}
+
+/// The path that the record with this name is about.
+pub fn lower_path_in(name: &str, layout: &Layout) -> Option<String> {
+    Some(Record::from_name(name, layout)?.lower)
 }
 
 /// Any name can be read, and a record that it gives is stored as itself.
 pub fn fuzz_record(bytes: &[u8]) {
-    if let Some(record) = Record::from_name(&String::from_utf8_lossy(bytes)) {
-        assert_eq!(Record::from_name(&record.path()[RECORDS_FOLDER.len() + 1..]), Some(record));
+    let layout = &Layout::default();
+    if let Some(record) = Record::from_name(&String::from_utf8_lossy(bytes), layout) {
+        assert_eq!(Record::from_name(&record.path(layout)[RECORDS_FOLDER.len() + 1..], layout), Some(record));
     }
 }
 
@@ -55,15 +64,15 @@ mod tests {
     #[test]
     fn any_record_comes_back_unchanged() {
         let parts = ["a", "/", "%", "s", "p", ".", "7", "é"];
-        let mut random = Random(0);
+        let (mut random, layout) = (Random(0), &Layout::default());
         for _ in 0..2_000 {
             let lower = [(); 5].map(|()| parts[random.below(parts.len())]).concat();
-            assert_eq!(Record::from_name(&lower), None);
+            assert_eq!(Record::from_name(&lower, layout), None);
             let stand_in = StandIn { inode: random.bits(), borrows: random.one_in(2) };
             let record = Record { lower, stand_in: (!random.one_in(3)).then_some(stand_in) };
-            let path = record.path();
+            let path = record.path(layout);
             let (folder, name) = path.rsplit_once('/').unwrap();
-            assert_eq!((folder, Record::from_name(name)), (RECORDS_FOLDER, Some(record)));
+            assert_eq!((folder, Record::from_name(name, layout)), (RECORDS_FOLDER, Some(record)));
         }
     }
 }
