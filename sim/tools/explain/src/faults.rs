@@ -3,8 +3,8 @@
 
 use crate::causes::Slice;
 use crate::difference::rounded;
-use crate::model::{Deed, Effect, Event, Run, Window};
-use kernel::{FaultKind, What};
+use crate::model::{Deed, Effect, Event, Run, Window, WindowKind};
+use kernel::{FaultKind, FaultVariant, What};
 
 /// Maximum number of pairs of nodes listed separately.
 const PAIRS_MAX: usize = 3;
@@ -151,10 +151,12 @@ fn counted(run: &Run, met: &[Met], towards: &str) -> String {
 fn local(run: &Run, window: &Window, first: &Event, affected: &[&Event]) -> String {
     use FaultKind as F;
     let whom = run.place(first);
+    let is = |variant| matches!(window.kind, WindowKind::Fault(_, Some(it)) if it == variant);
     match window.fault() {
-        _ if matches!(window.kind, crate::model::WindowKind::Fault(_, Some(kernel::FaultVariant::LateStart))) => {
+        _ if is(FaultVariant::LateStart) => {
             return format!("kept the program of {whom} from starting for {}", rounded(window.to - window.from));
         }
+        _ if is(FaultVariant::Recreate) => return format!("replaced {whom} with a new container"),
         Some(F::Pause | F::Zombie) => return format!("stopped {whom} for {}", rounded(window.to - window.from)),
         Some(F::SlowMachine) => return format!("slowed {whom} down for {}", rounded(window.to - window.from)),
         Some(F::ClockSkew | F::ClockDrift | F::ClockJump | F::ClockFreeze | F::LeapSecond) => {

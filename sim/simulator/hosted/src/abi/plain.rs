@@ -15,7 +15,7 @@ plain!(u8, i32, u32, u64, usize);
 // SAFETY: each consists of integers of one size.
 plain!(libc::itimerspec, libc::rlimit, libc::rusage, libc::timespec, libc::timeval, libc::utsname);
 // SAFETY: each consists of integers. On x86-64 `epoll_event` is packed, and the others have a field for every gap.
-plain!(libc::epoll_event, libc::pollfd, libc::stat, libc::statfs, libc::statx, Flock, SystemInfo);
+plain!(libc::epoll_event, libc::pollfd, libc::stat, libc::statfs64, libc::statx, Flock, SystemInfo);
 // SAFETY: an array has no bytes but those of its elements.
 unsafe impl<T: Plain, const N: usize> Plain for [T; N] {}
 

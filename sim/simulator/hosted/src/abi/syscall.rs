@@ -301,7 +301,7 @@ pub(crate) enum FileRef<'c> {
 pub(crate) enum MetadataCall<'c> {
     Stat { into: Out<'c, libc::stat> },
     Statx { into: Out<'c, libc::statx> },
-    Statfs { into: Out<'c, libc::statfs> },
+    Statfs { into: Out<'c, libc::statfs64> },
     Access { mode: i32 },
     SetMode { mode: i32 },
     SetTimes { times: In<'c, [timespec; 2]> },

@@ -1,6 +1,7 @@
 //! Tells the run who listens where, who calls whom, and who hands the id of a step to whom.
 
 use super::Context;
+use crate::addresses;
 use crate::linux::{Flow, SocketEvent, SocketId};
 use contract::machine::Claim;
 use scenario::application_readers::wire::confirmation::Language;
@@ -22,6 +23,15 @@ pub(super) fn note_socket(cx: &mut Context<'_>, event: &SocketEvent) {
         SocketEvent::Listening(_) | SocketEvent::Closed { .. } | SocketEvent::Served { .. } => return,
     };
     cx.report(Report::Contact(contact));
+    if let SocketEvent::Connecting(Flow { peer, ends: (_, remote), .. }) = *event
+        && cx.setup.container().is_some()
+        && let Some(status) = cx.linux.outside().container(peer)
+        && let address = remote.ip().to_canonical()
+        && !address.is_loopback()
+        && address != addresses::v4(peer, status.generation)
+    {
+        cx.report(Report::Contact(Contact::UsesFormerAddress(peer, address)));
+    }
 }
 
 /// Tells the run what a node sends and stores, so that it can follow the ids of steps.

@@ -298,14 +298,20 @@ impl Trail<'_> {
         let Node { name, role, .. } = &self.custody.nodes[&store];
         let answered =
             if matches!(request.answer, Some((Answer::Unread, _))) { "answered a request with" } else { "confirmed" };
-        let (at, stored) = (confirmed_at(request)?, if writes { "synced" } else { "written" });
+        let stored = match (exit.is_recreation, writes) {
+            (true, _) => "put it into a volume",
+            (false, true) => "synced it",
+            (false, false) => "written it",
+        };
+        let at = confirmed_at(request)?;
         let sentence = format!(
-            "{name} {answered} {} at {at}, and had not {stored} it when it {} at {}",
+            "{name} {answered} {} at {at}, and had not {stored} when it {} at {}",
             self.id,
             exit.verb(),
             exit.at
         );
-        let remedy = request.request.and_then(Language::durable_settings).map(|settings| {
+        let settings = request.request.and_then(Language::durable_settings).filter(|_| !(exit.is_recreation && writes));
+        let remedy = settings.map(|settings| {
             format!("give {role} the settings {settings}, or accept such losses with `program.{role}.durable = false`")
         });
         Some(Account { remedy, ..self.naming(store, sentence) })

@@ -3,8 +3,8 @@
 use super::node_logs::{NodeLogs, node_of};
 use contract::ProcessId;
 use contract::plan::Plan;
-use std::collections::BTreeSet;
-use std::net::SocketAddr;
+use std::collections::{BTreeMap, BTreeSet};
+use std::net::{IpAddr, SocketAddr};
 
 /// A node keeps this many addresses of each kind.
 const ADDRESSES_MAX: usize = 64;
@@ -16,6 +16,8 @@ pub struct Contacts {
     called: BTreeSet<(ProcessId, u16)>,
     /// The nodes that it has tried to connect to. Unlike the ports, these are also known of a Rust function.
     peers: BTreeSet<ProcessId>,
+    /// The containers whose former address it has used in its latest call.
+    outdated: BTreeMap<ProcessId, IpAddr>,
     /// Whether another node has sent it data.
     has_received: bool,
     /// Whether its `localhost` may lead to other nodes, and the ports for which it has.
@@ -30,6 +32,8 @@ pub enum Contact {
     Listens(SocketAddr),
     /// It tries to connect to another node. Only an executable states the port.
     Calls(ProcessId, Option<u16>),
+    /// That call goes to an address that the container has lost by its recreation.
+    UsesFormerAddress(ProcessId, IpAddr),
     /// Another node has sent it data.
     Receives,
     /// It does not keep its loopback to itself.
@@ -44,8 +48,10 @@ impl Contacts {
             Contact::Listens(address) => self.listened.extend((self.listened.len() < ADDRESSES_MAX).then_some(address)),
             Contact::Calls(peer, port) => {
                 self.peers.insert(peer);
+                self.outdated.remove(&peer);
                 self.called.extend(port.filter(|_| self.called.len() < ADDRESSES_MAX).map(|port| (peer, port)));
             }
+            Contact::UsesFormerAddress(peer, address) => _ = self.outdated.insert(peer, address),
             Contact::Receives => self.has_received = true,
             Contact::SharesLoopback => self.shares_loopback = true,
             Contact::Borrows(port) => _ = self.borrowed.insert(port),
@@ -135,7 +141,7 @@ impl NodeLogs {
         own.borrowed.contains(&port) || from == to && own.shares_loopback && has_one_lender
     }
 
-    /// A sentence for each port that was tried in vain, with its remedy.
+    /// A sentence for each port or address that was tried in vain, with its remedy.
     pub(crate) fn missed_ports(&self, plan: &Plan) -> Vec<String> {
         let sentence = |Miss { from, to, port, cause }| {
             let [from, to] = [from, to].map(|process| &node_of(plan, process).name);
@@ -157,6 +163,11 @@ impl NodeLogs {
                 Cause::Silent => format!("{from} tries {to}:{port}, but {to} has never listened on any port"),
             }
         };
-        self.misses().into_iter().map(sentence).collect()
+        let outdated = self.contacts().flat_map(|(from, it)| it.outdated.iter().map(move |(to, ip)| (from, *to, ip)));
+        let outdated = outdated.map(|(from, to, address)| {
+            let [from, to] = [from, to].map(|process| &node_of(plan, process).name);
+            format!("{from} still tries {address}, which {to} had before it was recreated: look its name up again")
+        });
+        self.misses().into_iter().map(sentence).chain(outdated).collect()
     }
 }

@@ -23,6 +23,8 @@ const SECTOR_BYTES: u64 = 512;
 /// What `statfs` reports as the size and as free if the host cannot tell: 1 TiB.
 const BLOCKS: u64 = 1 << 28;
 const DISK_MAJOR: u32 = 8;
+/// Says that `f_flags` is filled in.
+const ST_VALID: i64 = 0x20;
 
 /// The file that a call asks about.
 #[derive(Clone, Copy)]
@@ -70,15 +72,10 @@ impl Os {
         {
             self.copy_up_subject(file)?;
         }
-        let is_in_memory =
-            matches!(subject, Subject::Stored { stat, .. } if self.volume_of(stat.inode) == Volume::Memory);
         match operation {
             MetadataCall::Stat { into } => into.write(self.status(subject).to_stat())?,
             MetadataCall::Statx { into } => into.write(self.status(subject).to_statx())?,
-            MetadataCall::Statfs { into } if is_in_memory => {
-                into.write(file_system(libc::TMPFS_MAGIC, self.outside.space_of(Volume::Memory).ok()))?;
-            }
-            MetadataCall::Statfs { into } => into.write(file_system(magic(self.linux_fs()), self.shown_space()))?,
+            MetadataCall::Statfs { into } => into.write(self.file_system_of(file, subject)?)?,
             MetadataCall::Access { mode } => self.status(subject).check_access(mode)?,
             MetadataCall::SetMode { .. } | MetadataCall::SetTimes { .. } if matches!(subject, Subject::Facts) => {}
             MetadataCall::SetMode { mode } => self.set_permissions(subject, mode)?,
@@ -119,6 +116,20 @@ impl Os {
                 }
             }
         })
+    }
+
+    fn file_system_of(&mut self, file: FileRef<'_>, subject: Subject) -> Result<libc::statfs64, Stop> {
+        let mut status = match subject {
+            Subject::Stored { stat, .. } if self.volume_of(stat.inode) == Volume::Memory => {
+                file_system(libc::TMPFS_MAGIC, self.outside.space_of(Volume::Memory).ok())
+            }
+            _ => file_system(magic(self.linux_fs()), self.shown_space()),
+        };
+        if matches!(subject, Subject::Stored { .. }) && self.outside.layout.has_read_only() {
+            let path = self.path_of_subject(file)?;
+            status.f_flags |= if self.outside.layout.is_read_only(&path) { libc::ST_RDONLY as i64 } else { 0 };
+        }
+        Ok(status)
     }
 
     /// The space of the disk, less what the fault `disk_full` takes away.
@@ -325,8 +336,9 @@ fn magic(linux: LinuxFs) -> i64 {
 }
 
 /// `space` is `None` if a real host cannot tell.
-fn file_system(magic: i64, space: Option<Space>) -> libc::statfs {
-    let mut stat: libc::statfs = zeroed();
+fn file_system(magic: i64, space: Option<Space>) -> libc::statfs64 {
+    let mut stat: libc::statfs64 = zeroed();
+    stat.f_flags = ST_VALID;
     (stat.f_type, stat.f_namelen) = (magic, NAME_MAX as i64);
     (stat.f_bsize, stat.f_frsize) = (BLOCK_BYTES as i64, BLOCK_BYTES as i64);
     stat.f_blocks = space.map_or(BLOCKS, |space| space.total / BLOCK_BYTES);

@@ -68,9 +68,19 @@ impl Stack {
             let program = service::translate(&stack, stand_ins, name, &mut warnings);
             stack.programs.insert(role.clone(), program);
         }
+        warnings.extend(stack.isolation());
         let mut seen = std::collections::BTreeSet::new();
         warnings.retain(|warning| seen.insert(warning.clone()));
         Stack { warnings, ..stack }
+    }
+
+    /// Names the first two services that Docker would keep apart.
+    fn isolation(&self) -> Option<String> {
+        let attached = || self.services().filter(|(_, it)| !it.networks.is_empty());
+        let mut pairs = attached().flat_map(|one| attached().map(move |other| (one, other)));
+        let ((one, _), (other, _)) =
+            pairs.find(|((_, one), (_, other))| !one.networks.keys().any(|it| other.networks.contains_key(it)))?;
+        Some(format!("`{one}` and `{other}` share no network, but here all services reach each other"))
     }
 
     /// The services that run, by their names.
