@@ -75,7 +75,7 @@ def edit(path: Path, diff: str) -> None:
 
 
 def compose() -> None:
-    """Follows the chapter, whose blocks mean what scenarios/tests/reader says."""
+    """Follows the chapter, whose blocks mean what scenarios/tests/reader says. Then tries a web service with musl."""
     tools, project = fresh(OUT / "compose-tools"), fresh(OUT / "compose-shop")
     install_tools(tools)
     # With an empty cache, the times are those of a first try.
@@ -94,6 +94,9 @@ def compose() -> None:
                 demand(phrase in body and phrase.strip() in printed, f"{CHAPTER} shows what was not printed: {phrase}")
     for path in [project / "stormproof.toml", *project.glob("storm/failures/*/minimal.toml")]:
         demand("correct-horse" not in path.read_text(), f"{path} has the password")
+    with (project / "stormproof.toml").open("a") as scenario:
+        scenario.write('\n[program.web]\nimage = "shop-web:latest"\npath = "web"\nenv.REDIS_HOST = "redis"\n')
+    run("stormproof run --seed 0", project, variables)
 
 
 def services() -> None:

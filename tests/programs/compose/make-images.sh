@@ -1,5 +1,5 @@
 #!/bin/sh
-# Makes the images of the guide's chapter on Compose from Debian's packages, so that it needs no registry.
+# Makes stand-ins for the images of the guide's chapter on Compose from Debian's packages, so that it needs no registry.
 #
 #     make-images.sh FOLDER
 #
@@ -66,7 +66,8 @@ redis() {
     tar --owner=999 --group=999 --numeric-owner -cf layer.tar -C root data
     umoci raw add-layer --image "$image" layer.tar
     rmdir root/data
-    umoci config --image "$image" --config.cmd redis-server --config.user 999:999 \
+    umoci config --image "$image" --config.entrypoint redis-server --config.entrypoint --protected-mode \
+        --config.entrypoint no --config.user 999:999 \
         --config.workingdir /data --config.env PATH=/usr/bin
 }
 
@@ -86,11 +87,12 @@ web() {
     umoci config --image "$image" --config.cmd web --config.user web --config.env PATH=/usr/local/bin:/bin
 }
 
-for name in web redis postgres python; do
+for pair in web=shop-web:latest redis=redis:8 postgres=postgres:17 python=shop:latest; do
+    name=${pair%=*}
     [ ! -e "$out/shop-$name.tar" ] || continue
     image=oci:$name
     umoci new --image "$image"
     "$name"
-    skopeo --insecure-policy --tmpdir . copy --quiet "oci:$image" "docker-archive:image.tar:shop-$name:latest"
+    skopeo --insecure-policy --tmpdir . copy --quiet "oci:$image" "docker-archive:image.tar:${pair#*=}"
     mv image.tar "$out/shop-$name.tar"
 done

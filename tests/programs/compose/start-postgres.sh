@@ -1,5 +1,5 @@
 #!/bin/bash
-# The entry point of shop-postgres. It takes the variables of the usual images, and goes through the same stages.
+# The entry point of the image of PostgreSQL. It takes the variables of the usual images, and goes through the same stages.
 set -euo pipefail
 
 [[ $1 != -* ]] || set -- postgres "$@"
