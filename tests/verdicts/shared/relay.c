@@ -78,7 +78,8 @@ static void keep_asking(const char *peer) {
 
 static int append(void) {
     static char block[512];
-    int file = open("/log", O_WRONLY | O_CREAT | O_APPEND, 0644), has_failed = write(file, block, sizeof block) < 0;
+    ssize_t least = getenv("WHOLE") ? sizeof block : 0;
+    int file = open("/log", O_WRONLY | O_CREAT | O_APPEND, 0644), has_failed = write(file, block, sizeof block) < least;
     close(file);
     return has_failed;
 }

@@ -9,9 +9,9 @@ use crate::abi::syscall::{DataCall, PathAt};
 use crate::linux::call::{Call, Reply, Stop, decline, errno};
 use crate::linux::descriptors::Object;
 use crate::linux::ids::FileId;
-use crate::linux::{Observation, Os};
+use crate::linux::{IoError, Observation, Os};
 use contract::disk::Storage;
-use contract::machine::ALL_BYTES;
+use contract::machine::{ALL_BYTES, Symptom};
 use contract::{File, Open};
 use std::ops::Range;
 
@@ -146,12 +146,18 @@ impl Os {
         if !appends && start > 0 && start > self.outside.len(file)? {
             self.outside.set_sparse(file, true)?;
         }
+        let began = self.outside.now;
         let count =
             if appends { self.outside.append(file, &bytes) } else { self.outside.write_at(file, start, &bytes) }?;
         self.note_modified(self.files[open.id].inode);
         self.notify_open(open.id, libc::IN_MODIFY);
         if self.setup.capabilities.has_loader {
             self.observe(Observation::Wrote);
+            // The last bytes of a disk give a short write and no error. PostgreSQL gives up without asking again.
+            let (symptom, took) = (Symptom::DiskError(self.setup.me), self.outside.now.since(began));
+            if count < bytes.len() && self.outside.fault_behind(symptom, took).is_some() {
+                self.observe(Observation::Error(IoError::Disk));
+            }
         }
         if syncs {
             // Linux leaves the file's other dirty pages as they are.
