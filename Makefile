@@ -111,9 +111,12 @@ $(LINTERS)/installed: tests/scripts/lint/requirements.txt
 fingerprints: ## Updates the pinned fingerprints, after a change that is meant to alter runs.
 	STORMPROOF_REWRITE=1 cargo test $(RELEASE_TESTS) --test all determinism::
 
-new: ## Creates both projects of `stormproof new` and tests each from a clean build.
+new: ## Creates the projects of `stormproof new` and tests each from a clean build.
 	rm -rf $(TARGET)/new && mkdir -p $(TARGET)/new
-	$(STORMPROOF) new $(TARGET)/new/counter
+	$(STORMPROOF) new $(TARGET)/new/wallets
+	cp Cargo.lock $(TARGET)/new/wallets
+	cd $(TARGET)/new/wallets && env -u CARGO_TARGET_DIR cargo test
+	$(STORMPROOF) new $(TARGET)/new/counter --service
 	cp Cargo.lock $(TARGET)/new/counter
 	cd $(TARGET)/new/counter && env -u CARGO_TARGET_DIR cargo test
 	$(STORMPROOF) new $(TARGET)/new/shop --async

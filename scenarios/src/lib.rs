@@ -165,6 +165,7 @@ pub fn services() -> stormproof::node::Catalog {
     // Programs that share a workspace lock each other out by their OS process.
     stormproof::node::Catalog {
         roles: roles(),
+        effects: Vec::new(),
         metrics,
         apart: &["workspace"],
         engines: Some(&engine::External),

@@ -8,6 +8,7 @@
 //!
 //! | to | implement or call | in |
 //! |---|---|---|
+//! | write an entity | the attribute [`entity`](macro@entity::entity) | [`entity`] |
 //! | write an actor | [`Service`](actor::Service) | [`actor`] |
 //! | keep its state | [`Log`](storage::Log) | [`storage`] |
 //! | check its guarantees | [`Oracle`](oracle::Oracle) | [`oracle`] |
@@ -39,7 +40,7 @@ pub use kit::guest;
 #[doc(inline)]
 pub use stormproof_node::node;
 #[doc(inline)]
-pub use stormproof_node::{actor, contract, metrics, oracle, storage, supervision, workload};
+pub use stormproof_node::{actor, contract, entity, metrics, oracle, storage, supervision, workload};
 
 #[cfg(feature = "hosted")]
 pub mod hosted;

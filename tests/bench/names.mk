@@ -17,6 +17,10 @@ bench/seeds: ## Prints seeds a second for each fast scenario; needs Python 3. BE
 bench/growth: ## Measures what an event costs with up to 100,000 nodes, timers or open requests.
 	cargo run --quiet --profile bench --locked -p stormproof-tests --bin bench-kernel -- growth
 
+bench/entities: ## Measures durable counters and their restarts, beside Restate; needs npm.
+	npm install --silent --ignore-scripts --prefix $(TARGET)/restate @restatedev/restate-server@1.8.1 @restatedev/restate-sdk@1.18.4
+	cargo bench --quiet --locked --profile release -p stormproof-checkout --bench entities -- $(abspath $(TARGET))/restate
+
 bench/hosted: ## Runs the same TCP programs hosted and on three other simulators, and compares their processor time.
 	$(BUILD_PEERS) -p peer-tcp
 	target/peers/release/tcp

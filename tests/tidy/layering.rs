@@ -21,10 +21,11 @@ const LAYERS: &[Layer] = &[
     Layer { folder: "sim/actor/contract", may_know: &[], tests_may_know: &[], real: false },
     Layer {
         folder: "sim/actor/component",
-        may_know: &["contract"],
+        may_know: &["contract", "log", "macros"],
         tests_may_know: &["kernel", "local-kit"],
         real: false,
     },
+    Layer { folder: "sim/actor/macros", may_know: &[], tests_may_know: &[], real: false },
     Layer { folder: "sim/actor/log", may_know: &["contract"], tests_may_know: &["local-kit"], real: false },
     Layer { folder: "sim/real/net", may_know: &["contract", "textio"], tests_may_know: &[], real: true },
     Layer { folder: "sim/real/host", may_know: &["contract", "net", "textio"], tests_may_know: &["kit"], real: true },
@@ -117,7 +118,7 @@ const LAYERS: &[Layer] = &[
     Layer {
         folder: "book/",
         may_know: &["component", "log", "stormproof", "stormproof-node", "stormproof-systems"],
-        tests_may_know: &["host", "client"],
+        tests_may_know: &["host", "client", "kit"],
         real: false,
     },
     // The systems for users, with their libraries for ordinary programs.
@@ -157,6 +158,7 @@ const LAYERS: &[Layer] = &[
 /// What single crates may depend on beyond their layer.
 const FURTHER_EDGES: &[&str] = &[
     "archive -> atproto",
+    "checkout -> tokio",
     "client -> host",
     "dss -> consensus",
     "edge -> edge-protocol",

@@ -50,6 +50,10 @@ const EXAMPLE_TEST: (&str, &str) = ("book/bank/tests/readme.rs", "runs that prog
 const GUIDE: (&str, &str) = ("book/examples/", "are ordinary programs, which run on the simulated Linux");
 const PRODUCTION: (&str, &str) = ("book/tickets/src/main.rs", "is the book's example of a production program");
 const PRODUCTION_TEST: (&str, &str) = ("book/tickets/tests/production.rs", "runs that program");
+const CHECKOUT_MAIN: (&str, &str) = ("book/checkout/src/main.rs", "is the program of the example of entities");
+const CHECKOUT_NODE: (&str, &str) = ("book/checkout/src/bin/", "performs its effects on real machines");
+const CHECKOUT_TESTS: (&str, &str) = ("book/checkout/tests/", "run those programs");
+const CHECKOUT_BENCH: (&str, &str) = ("book/checkout/benches/", "measures real nodes");
 const REAL_DISKS: (&str, &str) = ("sim/simulator/kernel/tests/all/real_disks/", "cuts the power of real file systems");
 const TESTS: (&str, &str) = ("tests/", "looks at the whole from outside");
 
@@ -81,6 +85,7 @@ const BANS: [Ban; 7] = [
             TRIAGE,
             COVER,
             GUIDE,
+            CHECKOUT_BENCH,
             REAL_DISKS,
             ("sim/simulator/scenario/src/preparation/cache.rs", "removes the entries that were used longest ago"),
             ("sim/simulator/scenario/src/image/", "does the same, and gives unpacked files the times of their layers"),
@@ -91,6 +96,8 @@ const BANS: [Ban; 7] = [
         instead: "a process of its own, or a message to oneself",
         allowed: &[
             MODELS,
+            CHECKOUT_TESTS,
+            CHECKOUT_BENCH,
             TRACER,
             TRACED,
             TRIAGE,
@@ -138,6 +145,10 @@ const BANS: [Ban; 7] = [
             EXAMPLE_TEST,
             GUIDE,
             PRODUCTION,
+            CHECKOUT_MAIN,
+            CHECKOUT_NODE,
+            CHECKOUT_TESTS,
+            CHECKOUT_BENCH,
             PRODUCTION_TEST,
             TESTS,
             DETECTION,
@@ -177,6 +188,10 @@ const BANS: [Ban; 7] = [
             PRODUCTION_TEST,
             TESTS,
             PROBE,
+            CHECKOUT_NODE,
+            CHECKOUT_TESTS,
+            CHECKOUT_BENCH,
+            ("sim/actor/macros/", "rejects such handlers, and tests that"),
             ("sim/tools/explain/src/tracer/linux/child.rs", "has a timer of the system for the thread that is traced"),
             ("sim/actor/component/src/memo.rs", "remembers results of pure functions, which cannot change a run"),
             ("sim/actor/component/src/oracle/names.rs", "lends oracles the names of processes, only for their wording"),

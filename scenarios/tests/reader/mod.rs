@@ -30,7 +30,7 @@ use std::{env, fs, thread};
 const POLLS_MAX: usize = 600;
 
 /// The pages of the guide, each with the example that it belongs to. The pages of one example share a folder, in this order.
-pub const CHAPTERS: [(&str, &str); 17] = [
+pub const CHAPTERS: [(&str, &str); 18] = [
     ("readme", "README.md"),
     ("redis", "book/src/guide/quick-start.md"),
     ("redis", "book/src/guide/how-a-run-works.md"),
@@ -40,6 +40,7 @@ pub const CHAPTERS: [(&str, &str); 17] = [
     ("orders", "book/src/guide/executables.md"),
     ("shop", "book/src/guide/tokio.md"),
     ("store", "book/src/guide/stores.md"),
+    ("wallets", "book/src/guide/entities.md"),
     ("counter", "book/src/guide/actors.md"),
     ("delivery", "book/src/guide/exactly-once.md"),
     ("counter", "book/src/guide/invariants.md"),

@@ -45,6 +45,11 @@ fn the_archives_files_are_right_under_every_profile() {
 }
 
 #[test]
+fn the_journal_of_entities_is_right_under_every_profile() {
+    assert_right(&crate::journal::JournalFiles);
+}
+
+#[test]
 fn the_append_processs_files_are_right_under_every_profile() {
     assert_right(&WalFiles);
 }

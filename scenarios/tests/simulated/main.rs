@@ -17,6 +17,7 @@ mod files;
 mod folder;
 #[cfg(all(feature = "real", feature = "executables", target_os = "linux", target_arch = "x86_64", target_env = "gnu"))]
 mod histories;
+mod journal;
 #[path = "../program/mod.rs"]
 mod program;
 mod published_histories;

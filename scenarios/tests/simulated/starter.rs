@@ -4,6 +4,8 @@
 
 #[path = "../../../sim/tools/runner/src/cli/new/lib.rs"]
 mod project;
+#[path = "../../../sim/tools/runner/src/cli/new/entity/lib.rs"]
+mod wallets;
 
 use crate::program::{command, printed, scratch};
 use project::{Fact, registry};
@@ -14,6 +16,13 @@ use stormproof::testing::Test;
 
 fn scenario(name: &str) -> String {
     format!("{}/../sim/tools/runner/src/cli/new/{name}", env!("CARGO_MANIFEST_DIR"))
+}
+
+#[test]
+fn the_wallets_survive_all_faults_and_their_defect_is_found() {
+    for name in ["entity/wallets.toml", "entity/impatient.toml"] {
+        Test::file(&wallets::registry(), &scenario(name)).seeds(0..200).run();
+    }
 }
 
 #[test]

@@ -4,6 +4,7 @@
 //!
 //! | to | implement or call | in |
 //! |---|---|---|
+//! | write an entity | the attribute [`entity`](macro@entity::entity) | [`entity`] |
 //! | write an actor | [`Service`](actor::Service) | [`actor`] |
 //! | keep its state | [`Log`](storage::Log) | [`storage`] |
 //! | check its guarantees | [`Oracle`](oracle::Oracle) | [`oracle`] |
@@ -28,6 +29,15 @@ pub mod actor {
     #[doc(inline)]
     pub use contract::{Addr, Blob, Context, Halt, Message, Pid, ProcessId, Time, Wall};
     pub use std::time::Duration;
+}
+
+/// One durable actor for each key: write [`entity`](macro@entity::entity) above an `impl` block, and list
+/// [`Entities`](entity::Entities) in [`roles!`](actor::roles).
+pub mod entity {
+    #[doc(inline)]
+    pub use component::effect;
+    #[doc(inline)]
+    pub use component::entity::{Effect, Entities, Entity, Outside, This, entity};
 }
 
 /// Child actors, and what their parent does when they fail.

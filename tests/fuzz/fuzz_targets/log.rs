@@ -1,6 +1,8 @@
 //! Damages a log's files in arbitrary ways. Recovery must refuse, or return a prefix of what was written and continue.
+//! The same bytes also serve as a batch in a journal of entities.
 #![no_main]
 
+use component::entity::{This, entity, fuzz_journal};
 use contract::Disk;
 use kit::FakeDisk;
 use libfuzzer_sys::fuzz_target;
@@ -31,7 +33,23 @@ fn damage(disk: &mut FakeDisk, change: &[u8]) {
     });
 }
 
+#[derive(Clone, Debug, Default, serde::Serialize, serde::Deserialize)]
+pub struct Notes(Vec<String>);
+
+#[entity("notes", key = String)]
+impl Notes {
+    fn apply(&mut self, note: String) {
+        self.0.push(note);
+    }
+
+    #[reminder]
+    fn add(this: &mut This<Self>, note: String) {
+        this.persist(note);
+    }
+}
+
 fuzz_target!(|changes: &[u8]| {
+    fuzz_journal::<Notes>(changes);
     let mut disk = FakeDisk::default();
     let written: Vec<Vec<u8>> = (1..9).map(|entry| vec![entry; 9 * usize::from(entry)]).collect();
     let (mut log, _) = open(&mut disk).expect("a new disk");

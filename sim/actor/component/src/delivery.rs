@@ -2,6 +2,10 @@
 
 use contract::Value;
 
+/// The consumer that all entities share. It gets only what entities acknowledge, and no other consumer has to.
+#[doc(hidden)]
+pub const ENTITIES: &str = "stormproof.entities";
+
 crate::facts! {
     /// What producers and consumers report. A message is any value that no other message has.
     #[non_exhaustive]
@@ -12,8 +16,8 @@ crate::facts! {
         Acked { message: Value } = "delivery.acked",
         /// A consumer has processed it. Consumers that share the work use one name.
         Received { consumer: Value, message: Value } = "delivery.received",
-        /// A consumer has started, and its disk holds the effects of exactly these messages. This replaces what its
-        /// process has received before, because a crash can fall between a write and its fact.
+        /// A consumer has started, and its disk holds the effects of exactly these messages. This replaces what this
+        /// actor has received before, because a crash can fall between a write and its fact.
         Recovered { consumer: Value, messages: Vec<Value> } = "delivery.recovered",
         /// A consumer is about to ask for all messages that are left.
         Draining { consumer: Value } = "delivery.draining",

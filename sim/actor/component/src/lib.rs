@@ -5,6 +5,7 @@
 //! | send a request, and handle its reply or a timeout | [`request!`], [`hears!`], [`Ctx::request`] |
 //! | wait longer after a timeout, so that slow work can finish | [`Backoff`] |
 //! | react to requests, replies, messages and timers | [`Service`] |
+//! | keep one durable actor for each key | [`entity`] |
 //! | start, supervise and watch other services | [`family`], [`Ctx::spawn`] |
 //! | declare configuration: limits, intervals, sizes and addresses | [`config!`] |
 //! | generate load, as much and as fast as a scenario says | [`Client`] |
@@ -29,6 +30,7 @@ pub mod config;
 pub mod date;
 pub mod defects;
 pub mod delivery;
+pub mod entity;
 pub mod facts;
 #[doc(alias = "supervision")]
 pub mod family;

@@ -40,18 +40,46 @@ pub trait Service: Clone + fmt::Debug + Send + Sized + 'static {
     #[doc(alias("handle", "on_message"))]
     fn hear(&mut self, heard: Self::Heard, ctx: &mut Ctx<'_, Self>) -> Result<(), Halt>;
 
-    /// Handles a timer that was set and neither replaced nor cancelled.
+    /// Handles a timer that was set and neither replaced nor cancelled. A service that sets none leaves this out.
+    /// One that sets a timer does not compile without it:
+    ///
+    /// ```compile_fail,E0080
+    /// # use component::{Ctx, Service, Serving, Stopping, contract::{Duration, Halt, cell::blueprint}};
+    /// # use std::sync::Arc;
+    /// # #[derive(Clone, Debug)]
+    /// # struct Sleeper;
+    /// # component::hears! { enum Heard { Stopping(Stopping) } }
+    /// impl Service for Sleeper {
+    /// #   type Config = ();
+    /// #   type Heard = Heard;
+    /// #   type Timer = ();
+    /// #   fn hear(&mut self, _: Heard, _: &mut Ctx<'_, Self>) -> Result<(), Halt> { Ok(()) }
+    ///     fn boot(_: &Arc<()>, ctx: &mut Ctx<'_, Self>) -> Result<Self, Halt> {
+    ///         ctx.set_timer((), Duration::ZERO);
+    ///         Ok(Sleeper)
+    ///     }
+    /// }
+    /// # blueprint::<Serving<Sleeper>>(Arc::new(()));
+    /// ```
     #[doc(alias = "on_timer")]
     fn wake(&mut self, timer: Self::Timer, ctx: &mut Ctx<'_, Self>) -> Result<(), Halt> {
-        let _ = ctx;
-        unreachable!("a service that sets timers handles them: {timer:?}")
+        let _ = (timer, ctx);
+        // Only the methods that set a timer name `wake`, so this is compiled only for a service that calls one.
+        // The condition is never true. It mentions `Self` so that it is evaluated for each such service, not here.
+        const { assert!(size_of::<Self>() == usize::MAX, "this service sets a timer: add `fn wake` to its `impl Service`") }
+        unreachable!("the program would not have compiled")
     }
 }
+
+/// [`Service::wake`], once a timer has been set.
+type Wake<S> = Option<fn(&mut S, <S as Service>::Timer, &mut Ctx<'_, S>) -> Result<(), Halt>>;
 
 /// A service's access to the outside world: the contract's [`Context`], and requests with retries.
 pub struct Ctx<'c, S: Service> {
     context: Context<'c, Serving<S>>,
     asking: &'c mut OpenRequests,
+    /// `None` for a service inside another.
+    wake: Option<&'c mut Wake<S>>,
 }
 
 impl<'c, S: Service> Deref for Ctx<'c, S> {
@@ -112,8 +140,16 @@ impl<S: Service> Ctx<'_, S> {
     /// The context for a service that runs inside this one. Replies reach it only if this one can receive them.
     #[doc(hidden)]
     pub fn lend<T: Service<Timer = S::Timer>>(&mut self) -> Ctx<'_, T> {
+        self.expect_timer();
         let (host, timers) = self.context.parts();
-        Ctx { context: Context::new(host, timers), asking: self.asking }
+        Ctx { context: Context::new(host, timers), asking: self.asking, wake: None }
+    }
+
+    #[inline]
+    fn expect_timer(&mut self) {
+        if let Some(wake) = &mut self.wake {
+            **wake = Some(S::wake);
+        }
     }
 
     /// Cancels a request; returns whether it was open.
@@ -128,6 +164,7 @@ impl<S: Service> Ctx<'_, S> {
 
     /// Sets `timer` to fire once after `after`, replacing an earlier setting.
     pub fn set_timer(&mut self, timer: S::Timer, after: Duration) {
+        self.expect_timer();
         self.context.set_timer(Due::Own(timer), after);
     }
 
@@ -139,6 +176,7 @@ impl<S: Service> Ctx<'_, S> {
 
     /// Sets `timer` to fire at `at`, replacing an earlier setting; cancels it if `at` is `None`.
     pub fn wake_at(&mut self, timer: S::Timer, at: impl Into<Option<Time>>) {
+        self.expect_timer();
         self.context.wake_at(Due::Own(timer), at);
     }
 
@@ -167,6 +205,7 @@ pub struct Serving<S: Service> {
     asking: OpenRequests,
     /// When the timer for open requests fires, if it is set.
     awake_at: Option<Time>,
+    wake: Wake<S>,
 }
 
 /// A timer of the service, or of its requests.
@@ -179,10 +218,16 @@ pub enum Due<T> {
 }
 
 /// A message that some variant of `H` accepts.
-#[derive(Clone, Debug)]
+#[derive(Clone)]
 pub struct Arrived<H> {
     payload: Box<dyn Payload>,
     accepted: PhantomData<fn() -> H>,
+}
+
+impl<H> fmt::Debug for Arrived<H> {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        self.payload.fmt(f)
+    }
 }
 
 impl<H: Heard> Inbox for Arrived<H> {
@@ -217,7 +262,8 @@ impl<S: Service> Serving<S> {
         ctx: &mut Context<'_, Self>,
         handler: impl FnOnce(&mut S, &mut Ctx<'_, S>) -> Result<(), Halt>,
     ) -> Result<(), Halt> {
-        handler(&mut self.service, &mut Ctx { context: again(ctx), asking: &mut self.asking })?;
+        let wake = Some(&mut self.wake);
+        handler(&mut self.service, &mut Ctx { context: again(ctx), asking: &mut self.asking, wake })?;
         self.schedule(ctx);
         Ok(())
     }
@@ -237,9 +283,9 @@ impl<S: Service> Actor for Serving<S> {
     type Timer = Due<S::Timer>;
 
     fn boot(config: &Self::Config, ctx: &mut Context<'_, Self>) -> Result<Self, Halt> {
-        let mut asking = OpenRequests::starting_at(ctx.random());
-        let service = S::boot(config, &mut Ctx { context: again(ctx), asking: &mut asking })?;
-        let mut serving = Serving { service, asking, awake_at: None };
+        let (mut asking, mut wake) = (OpenRequests::starting_at(ctx.random()), None);
+        let service = S::boot(config, &mut Ctx { context: again(ctx), asking: &mut asking, wake: Some(&mut wake) })?;
+        let mut serving = Serving { service, asking, awake_at: None, wake };
         serving.schedule(ctx);
         Ok(serving)
     }
@@ -254,7 +300,10 @@ impl<S: Service> Actor for Serving<S> {
 
     fn on_timer(&mut self, timer: Self::Timer, ctx: &mut Context<'_, Self>) -> Result<(), Halt> {
         match timer {
-            Due::Own(timer) => self.run(ctx, |service, ctx| service.wake(timer, ctx)),
+            Due::Own(timer) => {
+                let Some(wake) = self.wake else { unreachable!("its context has set the timer {timer:?}") };
+                self.run(ctx, |service, ctx| wake(service, timer, ctx))
+            }
             Due::Questions => {
                 // One at a time: the handler may still count or drop the overdue requests that follow.
                 let now = ctx.now();
@@ -282,8 +331,9 @@ impl<S: Service> Actor for Serving<S> {
         }
     }
 
-    fn handler_addresses() -> Handlers {
-        Handlers::at(S::boot as *const (), S::hear as *const (), S::wake as *const ())
+    fn handler_addresses(actor: &Self) -> Handlers {
+        let hear = S::hear as *const ();
+        Handlers::at(S::boot as *const (), hear, actor.wake.map_or(hear, |wake| wake as *const ()))
     }
 }
 

@@ -4,7 +4,7 @@
 use component::{Beyond, Ctx, Ended, Reply, Request, Restart, Service, Stopping, Supervision, family, once};
 use contract::plan::{Directory, NodePlan, Plan, ProcessPlan, RoleKind};
 use contract::{Duration, Halt, NodeId, Open, ProcessId, Time, mark};
-use kernel::{Settings, World};
+use kernel::{FaultKind, FaultSpec, Settings, SlotKind, Span, World};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -35,6 +35,12 @@ impl Puppet {
                     .spawn::<Puppet>(rest, Arc::new(Puppet(self.0, Vec::new())))
                     .map_err(|it| say(format!("{it:?}"), ctx));
             }
+            ("route", _) => {
+                let (name, command) = rest.split_once(' ').unwrap();
+                let child = ctx.child_or_spawn::<Puppet>(name, &Arc::new(Puppet(self.0, Vec::new())))?;
+                ctx.send(child.addr(), Do(command.to_owned()));
+            }
+            ("log", _) => log::Log::open("log", ctx, |_: u64| {})?.append(&7, ctx).map(|_| say("logs", ctx))?,
             ("stop", Some(child)) => ctx.stop(&child),
             ("spin", _) => {
                 let me = ctx.myself().addr();
@@ -94,13 +100,18 @@ impl Service for Puppet {
 }
 
 fn world(rules: Supervision, script: &'static str, seed: u64) -> World {
+    world_with(rules, script, seed, Vec::new())
+}
+
+fn world_with(rules: Supervision, script: &'static str, seed: u64, faults: Vec<FaultSpec>) -> World {
     let mut plan = Plan::default();
     plan.nodes.push(NodePlan { name: "n".to_owned(), role: "n", kind: RoleKind::System });
     for steps in [script.rsplit("; ").collect(), Vec::new()] {
         let blueprint = family::blueprint::<Puppet>(Arc::new(Puppet(rules, steps)), Default::default());
         plan.processes.push(ProcessPlan { name: "p".to_owned(), node: NodeId(0), blueprint });
     }
-    let settings = Settings { expected_panic: Some("expected".to_owned()), codec_sample: 1, ..Settings::default() };
+    let settings =
+        Settings { expected_panic: Some("expected".to_owned()), codec_sample: 1, faults, ..Settings::default() };
     World::new(Arc::new(plan), &settings, seed)
 }
 
@@ -223,17 +234,61 @@ fn a_stop_comes_after_the_mail_and_takes_children_first_within_its_time() {
 }
 
 #[test]
-fn names_children_and_mailboxes_have_limits() {
+fn children_and_mailboxes_have_limits() {
     let rules = Supervision { children: 1, mailbox: 1, ..ONE };
-    let script = "spawn a; spawn .., spawn a, spawn b, a: say 1, a: say 2; a: say 3";
-    assert_eq!(run(rules, script), "/ Name, / Taken, / Full, /a mailbox_full, /a 1, /a 3");
+    let script = "spawn a; spawn a, spawn b, a: say 1, a: say 2; a: say 3";
+    assert_eq!(run(rules, script), "/ Taken, / Full, /a mailbox_full, /a 1, /a 3");
 }
 
 #[test]
 fn a_child_has_a_directory_of_its_own_and_its_files_are_closed_for_it() {
     let script =
         "spawn a, spawn b, spawn c, a: create f, a: fail; b: create f, a: create f, a: create ../g; list, list a";
-    assert_eq!(run(ONE, script), "/b Ok(File(0)), /a Err(Exists), /a Err(Invalid), / a b, / f");
+    assert_eq!(run(ONE, script), "/b Ok(File(2)), /a Err(Exists), /a Err(Invalid), / a b, / f");
+}
+
+#[test]
+fn a_name_may_be_any_text_and_each_has_a_directory_of_its_own() {
+    let names = ["..", "A", "a", "a/b", "a%2fb", "Zoë", &"x".repeat(300)];
+    let said = run(ONE, format!("say 0; {}", names.map(|name| format!("route {name} create f")).join(", ")).leak());
+    assert_eq!((said.matches(" Ok(File(").count(), said.matches("Err").count()), (names.len(), 0), "{said}");
+}
+
+#[test]
+fn more_children_have_a_log_than_a_process_has_files() {
+    let script = format!("say 0; {}", Vec::from_iter((0..300).map(|child| format!("route {child} log"))).join(", "));
+    let said = run(ONE, script.leak());
+    assert_eq!((said.matches(" logs").count(), said.matches("failed").count()), (300, 0), "{said}");
+}
+
+#[test]
+fn mail_for_a_child_that_is_stopping_goes_to_its_successor() {
+    assert_eq!(run(ONE, "spawn a; a: say 1, stop a, route a say 2"), "/a 1, /a stopped, /a started, /a 2");
+}
+
+#[test]
+fn a_halt_restarts_the_other_actors_of_its_node() {
+    let (mut world, mut facts) = (world(ONE, "fail", 0), Vec::new());
+    world.run_until(Time(1_900_000_000));
+    world.take_facts(&mut facts);
+    let exits = facts.iter().filter(|seen| seen.mark.kind == "system.exit");
+    let reasons = BTreeMap::from_iter(exits.map(|seen| (seen.process.0, seen.mark.text("reason").unwrap())));
+    assert_eq!(reasons, BTreeMap::from([(0, "halt"), (1, "node")]));
+}
+
+#[test]
+fn a_crash_that_follows_a_fact_hits_the_child_that_has_stated_it() {
+    let mut crash = FaultKind::ChildCrash.usual(vec![NodeId(0)]);
+    let SlotKind::Fault(fault) = &mut crash.kind else { unreachable!() };
+    (fault.after, crash.every, crash.limit) = (Some("test.says".into()), Span::millis(1, 2), 1);
+    for seed in 0..20 {
+        let mut world = world_with(ONE, "spawn a, spawn b, spawn c, spawn d; c: say 1", seed, vec![crash.clone()]);
+        let mut facts = Vec::new();
+        world.run_until(Time(10_000_000_000));
+        world.take_facts(&mut facts);
+        let ended = facts.iter().filter(|seen| seen.mark.kind == "actor.ended");
+        assert_eq!(Vec::from_iter(ended.map(|seen| seen.mark.text("path"))), [Some("/c")], "seed {seed}");
+    }
 }
 
 #[test]

@@ -42,7 +42,7 @@ pub trait Actor: Clone + Debug + Send + Sized + 'static {
 
     /// Where its code is, for reports.
     #[doc(hidden)]
-    fn handler_addresses() -> Handlers {
+    fn handler_addresses(_actor: &Self) -> Handlers {
         Handlers::at(Self::boot as *const (), Self::on_message as *const (), Self::on_timer as *const ())
     }
 }

@@ -16,6 +16,12 @@ pub(crate) const ID_NAME: &str = "StormproofProcessId";
 #[serde(rename = "StormproofProcessId")]
 pub struct ProcessId(pub u32);
 
+impl ProcessId {
+    /// The address of the program around a real process. No plan and no client has it.
+    #[doc(hidden)]
+    pub const OUTSIDE: ProcessId = ProcessId(u32::MAX >> 1);
+}
+
 impl fmt::Debug for ProcessId {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         crate::report::style::tag(f)?;

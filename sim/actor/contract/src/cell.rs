@@ -164,6 +164,11 @@ pub trait Blueprint: Send + Sync {
     fn describe(&self, _protocol: Protocol) -> Option<Description> {
         None
     }
+    /// A message to an actor that has arrived as bytes, in [`Style::Story`].
+    #[doc(hidden)]
+    fn show(&self, _protocol: Protocol, _bytes: &[u8]) -> Option<String> {
+        None
+    }
     /// Whether the number of nodes of its role must stay as it was at the first start.
     fn has_fixed_membership(&self) -> bool {
         false
@@ -223,6 +228,9 @@ impl<A: Actor> Blueprint for Typed<A> {
     fn describe(&self, protocol: Protocol) -> Option<Description> {
         A::Inbox::describe(protocol)
     }
+    fn show(&self, protocol: Protocol, bytes: &[u8]) -> Option<String> {
+        Some(Style::Story.format(&A::Inbox::from_bytes(protocol, bytes).ok()?))
+    }
 }
 
 struct Running<A: Actor> {
@@ -276,10 +284,16 @@ impl<A: Actor> Cell for Running<A> {
             timers.push(TimerView { alarm, key: format!("{timer:?}"), name });
         }
         let requests = Vec::from_iter(requests.map(|open| style.format(open)));
-        View { state: style.format(state), requests, timers, handlers: Some(A::handler_addresses()), is_driver }
+        View {
+            state: style.format(state),
+            requests,
+            timers,
+            handlers: Some(A::handler_addresses(&self.actor)),
+            is_driver,
+        }
     }
     fn glimpse(&self) -> Option<Glimpse> {
         let timers = self.timers.all_armed().map(|(alarm, timer)| (alarm, format!("{timer:?}"))).collect();
-        Some(Glimpse { state: format!("{:?}", self.actor), timers, handlers: A::handler_addresses() })
+        Some(Glimpse { state: format!("{:?}", self.actor), timers, handlers: A::handler_addresses(&self.actor) })
     }
 }

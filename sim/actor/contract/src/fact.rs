@@ -187,6 +187,13 @@ pub struct Observed {
     pub mark: Fact,
 }
 
+impl Observed {
+    /// The child's path or the entity's name, if one of those has stated the fact.
+    pub fn actor(&self) -> Option<&str> {
+        self.mark.text("actor")
+    }
+}
+
 impl fmt::Display for Fact {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(&self.kind)?;

@@ -124,7 +124,7 @@ impl<M: Message> Payload for M {
 }
 
 /// A message on its way to a child in another process. On the wire, the child and the message's protocol come first.
-#[derive(Clone, Debug)]
+#[derive(Clone)]
 pub struct ForChild {
     /// See [`crate::Addr::child`].
     pub child: u64,
@@ -152,6 +152,16 @@ impl ForChild {
     fn write_header(&self, out: &mut Vec<u8>) {
         out.extend(self.child.to_le_bytes());
         out.extend(self.message.protocol().0.to_le_bytes());
+    }
+}
+
+/// A story names the child in another way.
+impl Debug for ForChild {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        if crate::report::style::is_story(f) {
+            return self.message.fmt(f);
+        }
+        f.debug_struct("ForChild").field("child", &self.child).field("message", &self.message).finish()
     }
 }
 

@@ -101,6 +101,7 @@ impl std::error::Error for PlanError {}
 pub struct Directory {
     entries: Vec<Entry>,
     programs: BTreeMap<&'static str, Arc<ProgramSpec>>,
+    performed: Option<BTreeSet<&'static str>>,
     uses: std::cell::RefCell<Vec<(ProcessId, crate::Protocol, &'static str)>>,
 }
 
@@ -155,6 +156,12 @@ impl Directory {
     #[doc(hidden)]
     pub fn program(&self, role: &str) -> Option<&ProgramSpec> {
         self.programs.get(role).map(Arc::as_ref)
+    }
+
+    /// The effects that the program of a real node can perform. `None` in a scenario, which simulates all.
+    #[doc(hidden)]
+    pub fn performed(&self) -> Option<&BTreeSet<&'static str>> {
+        self.performed.as_ref()
     }
 
     /// How many nodes `role` has.
@@ -233,8 +240,23 @@ impl Plan {
         requests: u64,
         programs: BTreeMap<&'static str, Arc<ProgramSpec>>,
     ) -> Result<Plan, PlanError> {
+        Plan::in_directory(Directory { programs, ..Directory::default() }, populations, defects, requests)
+    }
+
+    /// The plan of real nodes, whose program can perform these effects.
+    #[doc(hidden)]
+    pub fn of_nodes(populations: &[Population<'_>], performed: BTreeSet<&'static str>) -> Result<Plan, PlanError> {
+        let directory = Directory { performed: Some(performed), ..Directory::default() };
+        Plan::in_directory(directory, populations, &BTreeSet::new(), 0)
+    }
+
+    fn in_directory(
+        mut directory: Directory,
+        populations: &[Population<'_>],
+        defects: &BTreeSet<String>,
+        requests: u64,
+    ) -> Result<Plan, PlanError> {
         let mut plan = Plan::default();
-        let mut directory = Directory { programs, ..Directory::default() };
         let mut sites = Vec::new();
         for population in populations {
             for index in 0..population.count {

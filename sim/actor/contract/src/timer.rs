@@ -19,8 +19,14 @@ impl Alarm {
     /// The slot under which a trace shows a notice to a hosted program.
     #[doc(hidden)]
     pub const NOTICE: u32 = u32::MAX - 1;
-    /// The slot with which the simulator makes a child fail. The generation is a random number that chooses which.
+    /// The slot with which the simulator makes a child fail. The generation chooses which: at random, unless it is
+    /// [`Alarm::generation_for`] one of them.
     pub const CHILD_CRASH: u32 = u32::MAX;
+
+    /// Names the child with this path in [`Alarm::CHILD_CRASH`].
+    pub fn generation_for(path: &str) -> u32 {
+        crate::Protocol::of(path).0
+    }
 }
 
 /// The timers of one process incarnation.

@@ -75,6 +75,7 @@ pub struct Cluster {
     pub(crate) ports: Ports,
     pub(crate) stand_ins: Option<&'static dyn Engines>,
     pub(crate) stores: &'static [Store],
+    pub(crate) effects: Vec<super::Performer>,
     /// Makes the handles of processes that the embedding program talks to directly.
     pub(crate) handles: BTreeMap<ProcessId, Box<dyn Fn() -> ProcessHandle + Send + Sync>>,
 }
@@ -173,8 +174,8 @@ impl Cluster {
             })
             .collect();
         let at = file.place("nodes");
-        let mut plan =
-            Plan::build(&populations, &BTreeSet::new(), 0).map_err(|error| text.error(&at, error.0, NODES_HELP))?;
+        let plan = Plan::of_nodes(&populations, catalog.effects.iter().map(|it| it.name).collect());
+        let mut plan = plan.map_err(|error| text.error(&at, error.0, NODES_HELP))?;
         name_edges(&file, &places, &mut plan)?;
         let ports = read_ports(&file, addresses, catalog)?;
         let nodes = plan.nodes.iter().map(|node| Node {
@@ -203,6 +204,7 @@ impl Cluster {
             ports,
             stand_ins,
             stores: catalog.stores,
+            effects: catalog.effects.clone(),
             handles: BTreeMap::new(),
         };
         cluster.read_engines(&file, &populations)?;

@@ -26,6 +26,7 @@ mod damage;
 mod defaults;
 mod directory;
 mod edges;
+mod effects;
 mod embedded;
 mod endpoint;
 mod error;
@@ -53,6 +54,7 @@ mod warnings;
 pub use cli::{Removal, RemovalCheck, cluster_with, main};
 #[doc(inline)]
 pub use cluster::{Cluster, FileError, Node};
+pub use effects::{Performer, perform};
 pub use embedded::Embedded;
 pub use error::{StartError, UnknownNode};
 #[doc(inline)]
@@ -71,6 +73,8 @@ use contract::plan::Role;
 pub struct Catalog {
     /// All roles. Their order decides how processes are numbered, so it must be the same in all programs of a cluster.
     pub roles: Vec<Role>,
+    /// The code for the effects of their entities.
+    pub effects: Vec<Performer>,
     /// The metrics of each role.
     pub metrics: Vec<metrics::Role>,
     /// Roles that cannot be services, because their processes lock each other out by their OS process.

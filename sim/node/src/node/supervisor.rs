@@ -12,7 +12,7 @@ use super::monitor::{FactLogger, Monitor};
 use super::obstacles::{Obstacles, StatusFile};
 use super::oracles::Oracles;
 use super::warnings::Throttle;
-use super::{Addresses, Catalog, StartError, endpoint, otlp, recordings};
+use super::{Addresses, Catalog, StartError, effects, endpoint, otlp, recordings};
 use component::metrics;
 use contract::{Duration, NodeId, ProcessId};
 use host::engine::StandIn;
@@ -340,10 +340,12 @@ impl Supervisor<'_> {
         for id in self.cluster.plan.on_node(NodeId(self.node as u32)) {
             let (blueprint, handle) = match self.cluster.stand_in(id)? {
                 Some(StandIn { blueprint, door: handle }) => (blueprint, Some(handle)),
-                None => (
-                    Arc::clone(&self.cluster.plan.processes[id.0 as usize].blueprint),
-                    self.cluster.handles.get(&id).map(|handle| handle()),
-                ),
+                None => {
+                    let blueprint = Arc::clone(&self.cluster.plan.processes[id.0 as usize].blueprint);
+                    let door = effects::door(&self.cluster.effects, &*blueprint)
+                        .map_err(|halt| StartError::System(halt.reason))?;
+                    (blueprint, door.or_else(|| self.cluster.handles.get(&id).map(|handle| handle())))
+                }
             };
             let monitor = Arc::clone(&self.monitor);
             let (names, damage) = (Arc::clone(&names), Arc::clone(&self.damage));

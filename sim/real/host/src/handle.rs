@@ -24,12 +24,18 @@ struct Inside {
 
 impl ProcessHandle {
     /// The address of the program behind a process's handle. No plan and no client has it.
-    pub const OUTSIDE: ProcessId = ProcessId(u32::MAX >> 1);
+    pub const OUTSIDE: ProcessId = ProcessId::OUTSIDE;
 
     /// A handle that also leads out: `outlet` gets what the process sends to [`ProcessHandle::OUTSIDE`], as a value of any size. It
     /// runs on the process's thread and must not block.
     pub fn with_outlet(outlet: impl Fn(Box<dyn Payload>) + Send + Sync + 'static) -> ProcessHandle {
-        ProcessHandle { outlet: Some(Arc::new(outlet)), ..ProcessHandle::default() }
+        ProcessHandle::default().leading_to(outlet)
+    }
+
+    /// The same for an existing handle. That one does not keep the outlet alive.
+    #[must_use]
+    pub fn leading_to(&self, outlet: impl Fn(Box<dyn Payload>) + Send + Sync + 'static) -> ProcessHandle {
+        ProcessHandle { outlet: Some(Arc::new(outlet)), ..self.clone() }
     }
 
     /// Where a gateway reports on the service behind it.

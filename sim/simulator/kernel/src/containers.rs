@@ -5,27 +5,12 @@
 
 use crate::event::Event;
 use crate::process::GRACE;
+use crate::servers::Container;
 use crate::world::World;
 use contract::machine::ContainerStatus;
 use contract::program::RECREATED;
 use contract::time::nanos;
 use contract::{Duration, Fact, NodeId, ProcessId};
-
-#[derive(Clone, Default)]
-pub(crate) struct Container {
-    /// The nanoseconds from its stop signal to the kill.
-    grace: u64,
-    restarts_max: Option<u32>,
-    restarts: u32,
-    /// Whether an operator has started it, and waits for it to stay up.
-    is_tended: bool,
-    /// Whether its policy has left it down.
-    is_given_up: bool,
-    is_due_for_recreation: bool,
-    /// The true time before which its program does not first start.
-    pub late_until: u64,
-    status: ContainerStatus,
-}
 
 impl World {
     /// Makes a node a container. Call it before the first event.

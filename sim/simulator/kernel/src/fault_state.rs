@@ -55,6 +55,8 @@ struct SlotState {
     pending_trigger: Option<ProcessId>,
     /// The process whose fact the current occurrence waited for.
     triggered_by: Option<ProcessId>,
+    /// The child behind the latest such fact, as the generation of an alarm.
+    child: Option<u32>,
 }
 
 impl FaultState {
@@ -133,6 +135,11 @@ impl FaultState {
     /// The process whose fact the current occurrence waited for.
     pub fn triggered_by(&self, slot: usize) -> Option<ProcessId> {
         self.slots[slot].triggered_by
+    }
+
+    /// The child in that process that has stated it, as the generation of an alarm.
+    pub fn triggering_child(&self, slot: usize) -> Option<u32> {
+        self.slots[slot].child.filter(|_| self.triggered_by(slot).is_some())
     }
 
     /// The nodes that the current occurrence of a slot affects.
@@ -225,13 +232,13 @@ impl FaultState {
     }
 
     /// Tells an armed slot that `process` made the fact it waited for; `false` if it was not armed.
-    pub fn trigger(&mut self, slot: usize, process: ProcessId) -> bool {
+    pub fn trigger(&mut self, slot: usize, process: ProcessId, child: Option<u32>) -> bool {
         let state = &mut self.slots[slot];
         if !state.armed {
             return false;
         }
         state.armed = false;
-        state.pending_trigger = Some(process);
+        (state.pending_trigger, state.child) = (Some(process), child);
         self.armed -= 1;
         true
     }

@@ -131,9 +131,19 @@ impl World {
         if self.lifecycles[process].stop.is_none() {
             wait = self.back_off(process, wait);
             self.follow_failure(process);
+            self.restart_neighbours(process, local + wait - self.now);
         }
         self.release(process);
         self.queue.push(local + wait, Event::Boot { process, after: incarnation });
+    }
+
+    /// A real node restarts all of its actors when one halts.
+    fn restart_neighbours(&mut self, halted: ProcessId, down_for: u64) {
+        for &other in Arc::clone(self.topology.on(self.topology.node_of(halted))).iter() {
+            if other != halted && self.processes[other].is_up() && !self.plan.processes[other.0 as usize].is_program() {
+                self.end(other, "node", down_for);
+            }
+        }
     }
 
     /// Records the fact `system.exit`, and keeps what the next incarnation and a report need of it.

@@ -3,10 +3,9 @@
 //! A start may cost a processor second, and a server with a wrong option would start hundreds of times. But a server may
 //! also fail only until a peer is up or a port is free, so it is never given up. It waits ever longer instead.
 
-use crate::containers::Container;
 use crate::disk::FileSystem;
-use crate::shared_disks::SharedDisk;
 use crate::work::is_success;
+use contract::machine::ContainerStatus;
 use contract::{Fact, NodeId, ProcessId};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -20,6 +19,34 @@ const CLEAN_WAITS: (u64, u64) = (100_000_000, 60_000_000_000);
 
 /// The files that each new disk of a node begins with.
 pub type DiskTemplates = BTreeMap<NodeId, Arc<FileSystem>>;
+
+/// See [`crate::containers`].
+#[derive(Clone, Default)]
+pub(crate) struct Container {
+    /// The nanoseconds from its stop signal to the kill.
+    pub grace: u64,
+    pub restarts_max: Option<u32>,
+    pub restarts: u32,
+    /// Whether an operator has started it, and waits for it to stay up.
+    pub is_tended: bool,
+    /// Whether its policy has left it down.
+    pub is_given_up: bool,
+    pub is_due_for_recreation: bool,
+    /// The true time before which its program does not first start.
+    pub late_until: u64,
+    pub status: ContainerStatus,
+}
+
+/// See [`crate::shared_disks`].
+#[derive(Clone)]
+pub(crate) struct SharedDisk {
+    /// The nodes that run programs on it.
+    pub users: Vec<NodeId>,
+    /// Whether one of them must not lose its power.
+    pub is_spared: bool,
+    /// What each user has published, with its incarnation.
+    pub locks: BTreeMap<ProcessId, (u32, Vec<u64>)>,
+}
 
 #[derive(Clone, Default)]
 pub(crate) struct Servers {

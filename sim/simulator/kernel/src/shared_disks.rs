@@ -3,19 +3,10 @@
 //! A handler runs at once, and a crash may undo its later changes. So no other user runs before those have happened.
 
 use crate::disk::FileSystem;
+use crate::servers::SharedDisk;
 use crate::world::World;
 use contract::{NodeId, ProcessId};
 use std::collections::BTreeMap;
-
-#[derive(Clone)]
-pub(crate) struct SharedDisk {
-    /// The nodes that run programs on it.
-    users: Vec<NodeId>,
-    /// Whether one of them must not lose its power.
-    is_spared: bool,
-    /// What each user has published, with its incarnation.
-    locks: BTreeMap<ProcessId, (u32, Vec<u64>)>,
-}
 
 impl World {
     /// Gives these nodes the disk of the first. The `idle` ones only keep files there, and no fault of it reaches the

@@ -572,7 +572,7 @@ impl World {
         }
         self.follow_work(process, &fact, at);
         if self.faults.awaits_facts() {
-            self.trigger(process, at, &fact.kind);
+            self.trigger(process, at, &fact);
         }
         let incarnation = self.processes[process].incarnation;
         self.facts.add(Observed { at: Time(at), process, incarnation, event, mark: fact });

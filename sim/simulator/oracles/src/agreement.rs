@@ -42,6 +42,7 @@ impl Oracle for Agreement {
     const ABOUT: &'static str =
         "no two replicas commit different entries at one index, and none changes a committed entry";
     const INVARIANTS: &'static [&'static str] = &["Q1", Violation::MARKS];
+    const BY_ACTOR: bool = true;
 
     fn see(&mut self, fact: Fact, seen: &Observed) -> Result<(), Violation> {
         let Fact::Committed { log, index, digest, entry } = fact;

@@ -7,6 +7,9 @@
 //! | [`Meaning::TornWrite`] | one of those, a fault that `tears`, any other action, or the end of a process or child |
 //! | [`Meaning::Failure`] | any fault, action or end |
 //!
+//! An actor's halt needs a fault or an action too, because a restart would hide it. Nor may a node keep halting once the
+//! faults are over: a real one is given up then.
+//!
 //! Only the simulator knows every fault. It says so with `system.faults_known`, and reports each with `system.fault`.
 //! A history without the first fact is not judged, because a real disk may fail by itself.
 //!
@@ -15,10 +18,16 @@
 use component::meaning::meaning_by_name;
 use component::oracle::{DynOracle, OracleKind, Violation, name_of};
 use contract::fact::Meaning;
-use contract::{Fact, Observed, Time};
+use contract::{Duration, Fact, Observed, ProcessId, Time};
+use std::collections::BTreeMap;
 
 const FAULTS_KNOWN: &str = "system.faults_known";
 const FAULT: &str = "system.fault";
+/// The reasons of a process that halts, and of the others on its node.
+const OWN_ENDS: [&str; 2] = ["halt", "node"];
+
+/// A real node is given up after so many halts, unless it runs this long between two.
+const HALTS_MAX: (u32, Duration) = (10, Duration::from_secs(60));
 
 /// After these actions a node may find files that it did not write, or that it wrote with other settings.
 const REPLACING_ACTIONS: [&str; 7] =
@@ -42,6 +51,11 @@ pub struct Alarms {
     knows_faults: bool,
     /// When each [`Harm`] first became possible.
     since: [Option<Time>; 3],
+    /// The same for a halt, which neither an earlier halt nor the end of a child explains.
+    halts_since: Option<Time>,
+    is_healed: bool,
+    /// For each process, its latest series of halts after the faults, and the time of the last.
+    halts: BTreeMap<ProcessId, (u32, Time)>,
     violation: Option<Violation>,
     warning: Option<String>,
     judged: u64,
@@ -64,6 +78,34 @@ impl Alarms {
 
     /// Does what the fact `system.fault` does. It may come before facts of earlier times.
     pub fn note_cause(&mut self, harm: Harm, at: Time) {
+        self.halts_since = Some(self.halts_since.map_or(at, |since| since.min(at)));
+        self.note_harm(harm, at);
+    }
+
+    /// Learns that all faults are over, and that each disk has room.
+    pub fn note_healing(&mut self) {
+        self.is_healed = true;
+    }
+
+    /// Judges the halt of a process that runs actors, for this reason.
+    pub fn see_halt(&mut self, seen: &Observed, why: &str) {
+        let (count, last) = self.halts.entry(seen.process).or_default();
+        (*count, *last) =
+            (if seen.at.since(*last) < HALTS_MAX.1 { *count } else { 0 } + u32::from(self.is_healed), seen.at);
+        let (shape, remedy) = if self.halts_since.is_none_or(|since| seen.at < since) {
+            ("an actor halts without a fault", "A restart would hide this, so handle the error")
+        } else if *count >= HALTS_MAX.0 && self.since[Harm::Damages as usize].is_none() {
+            ("an actor keeps halting after the faults", "A real node exits after ten such halts")
+        } else {
+            return;
+        };
+        if self.knows_faults && self.violation.is_none() {
+            let facts = format!("at {}, {} halted: {why}. {remedy}", seen.at, name_of(seen.process));
+            self.violation = Some(Violation::new(Self::NAME, "HALT", shape).because(facts).seen_in(&[seen.event]));
+        }
+    }
+
+    fn note_harm(&mut self, harm: Harm, at: Time) {
         for since in &mut self.since[..=harm as usize] {
             *since = Some(since.map_or(at, |since| since.min(at)));
         }
@@ -73,7 +115,9 @@ impl Alarms {
     pub fn see(&mut self, seen: &Observed) {
         self.knows_faults |= seen.mark.kind == FAULTS_KNOWN;
         if let Some(harm) = harm_of(&seen.mark) {
-            self.note_cause(harm, seen.at);
+            let is_own =
+                seen.mark.kind == "actor.ended" || seen.mark.text("reason").is_some_and(|it| OWN_ENDS.contains(&it));
+            if is_own { self.note_harm(harm, seen.at) } else { self.note_cause(harm, seen.at) }
         } else if self.knows_faults {
             self.check(seen);
         }
@@ -137,8 +181,8 @@ impl DynOracle for Alarms {
 pub fn kind() -> OracleKind {
     OracleKind {
         name: Alarms::NAME,
-        about: "damage and torn writes are reported only after a fault that can cause them; always on",
-        invariants: &["CAUSE"],
+        about: "damage, torn writes and halts occur only after a fault that can cause them; always on",
+        invariants: &["CAUSE", "HALT"],
         make: || Box::new(Alarms::default()),
     }
 }

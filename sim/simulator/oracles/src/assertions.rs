@@ -31,6 +31,7 @@ impl Oracle for Assertions {
     const NAME: &'static str = "assertions";
     const ABOUT: &'static str = "every `always` of a program holds, and every `finally` passes; always on for programs";
     const INVARIANTS: &'static [&'static str] = &["ALWAYS", Violation::MARKS];
+    const BY_ACTOR: bool = true;
 
     fn see(&mut self, fact: Assertion, seen: &Observed) -> Result<(), Violation> {
         let Assertion::Always { message, condition: false } = fact else { return Ok(()) };

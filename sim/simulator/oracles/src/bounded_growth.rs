@@ -72,6 +72,7 @@ impl Oracle for BoundedGrowth {
     const NAME: &'static str = "bounded_growth";
     const ABOUT: &'static str = "gauges stay within their limits, and return to their resting levels";
     const INVARIANTS: &'static [&'static str] = &["BOUND", Violation::MARKS];
+    const BY_ACTOR: bool = true;
 
     fn see(&mut self, fact: Fact, seen: &Observed) -> Result<(), Violation> {
         let name = match fact {

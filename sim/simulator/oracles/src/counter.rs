@@ -145,6 +145,7 @@ impl Oracle for Counter {
     const NAME: &'static str = "counter";
     const ABOUT: &'static str = "a counter includes every acknowledged addition, and none twice; only if named";
     const INVARIANTS: &'static [&'static str] = &["LOW", "HIGH", Violation::MARKS];
+    const BY_ACTOR: bool = true;
 
     fn see(&mut self, fact: History, seen: &Observed) -> Result<(), Violation> {
         match fact {

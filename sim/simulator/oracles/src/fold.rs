@@ -53,6 +53,7 @@ impl Oracle for Fold {
     const NAME: &'static str = "fold";
     const ABOUT: &'static str = "a machine's state is the fold of its log, for every replica and incarnation";
     const INVARIANTS: &'static [&'static str] = &["R1", Violation::MARKS];
+    const BY_ACTOR: bool = true;
 
     fn see(&mut self, fact: Fact, seen: &Observed) -> Result<(), Violation> {
         let loaded = matches!(fact, Fact::Loaded { .. });

@@ -28,6 +28,7 @@ impl Oracle for Leadership {
     const NAME: &'static str = "leadership";
     const ABOUT: &'static str = "an epoch of a group is won by one leader, once";
     const INVARIANTS: &'static [&'static str] = &["Q2", Violation::MARKS];
+    const BY_ACTOR: bool = true;
 
     fn see(&mut self, Fact::Elected { group, epoch }: Fact, seen: &Observed) -> Result<(), Violation> {
         let won = self.0.insert((group.clone(), epoch), (seen.process, seen.event));

@@ -124,6 +124,7 @@ impl Oracle for MutualExclusion {
     const NAME: &'static str = "mutual_exclusion";
     const ABOUT: &'static str = "a hard lock has one holder, and at the resource fencing tokens never decrease";
     const INVARIANTS: &'static [&'static str] = &["L1", "C2", Violation::MARKS];
+    const BY_ACTOR: bool = true;
 
     fn see(&mut self, fact: Fact, seen: &Observed) -> Result<(), Violation> {
         match fact {

@@ -140,6 +140,7 @@ impl Oracle for Set {
     const NAME: &'static str = "set";
     const ABOUT: &'static str = "a set has every acknowledged element, and none that nobody inserted; only if named";
     const INVARIANTS: &'static [&'static str] = &["LOST", "PHANTOM", "DUPLICATE", Violation::MARKS];
+    const BY_ACTOR: bool = true;
 
     fn see(&mut self, fact: History, seen: &Observed) -> Result<(), Violation> {
         match fact {

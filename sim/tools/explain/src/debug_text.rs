@@ -2,7 +2,7 @@
 //!
 //! It reads `{:?}` and `{:#?}`. Text that is not in the derived form stays as it is.
 
-use crate::model::Run;
+use crate::model::{Run, without_main};
 use contract::Time;
 use contract::report::TAG;
 
@@ -76,6 +76,10 @@ impl<'t> Compound<'t> {
         let name = text[..opening].trim_end();
         let inside = &text[opening + 1..];
         let is_pretty = inside.starts_with('\n');
+        // Only a struct has a space before its bracket. Anything else with one is a sentence.
+        if bracket != Bracket::Curly && !name.is_empty() && name.len() < opening {
+            return None;
+        }
         if !is_pretty && !name.chars().all(|c| c.is_alphanumeric() || matches!(c, '_' | ':' | TAG)) {
             return None;
         }
@@ -157,10 +161,8 @@ fn unwrapped(text: &str, run: &Run, depth: usize) -> String {
     })
 }
 
-/// The name of a node stands for its process `main`.
-pub(crate) fn without_main(process: &str) -> &str {
-    process.trim_suffix("/main")
-}
+/// Characters kept of a value in a sentence.
+pub(crate) const VALUE_CHARS: usize = 240;
 
 /// The text with a line for each item of a value that is longer than `width`.
 pub(crate) fn indented(text: &str, width: usize) -> String {

@@ -2,8 +2,10 @@
 //! finds the next difference that does explain something.
 
 use crate::causes::{Near, Slice};
+use crate::debug_text::{VALUE_CHARS, readable};
 use crate::model::{Deed, Effect, Event, Run, WAKE_UP};
 use contract::Time;
+use contract::report::{Input, Turn};
 use contract::timer::Alarm;
 use kernel::What;
 
@@ -240,7 +242,7 @@ fn part_of(effect: Option<&Effect>) -> Part {
 /// An event in words, with its place and time.
 pub fn event_words(run: &Run, index: usize) -> String {
     let event = &run.events[index];
-    format!("{} {} at {}", run.place(event), phrase(run, event), Time(event.at))
+    format!("{} {} at {}", run.actor(event), phrase(run, event), Time(event.at))
 }
 
 /// What happened, phrased to follow the name of the place.
@@ -255,6 +257,7 @@ pub fn phrase(run: &Run, event: &Event) -> String {
     let is_action = event.window.is_some_and(|window| run.windows[window].action().is_some());
     let window = event.window.map_or_default(|window| run.windows[window].name(run));
     match event.what {
+        What::Timer if let Some(turn) = event.turn() => turn_phrase(run, event, turn, ""),
         What::Deliver => format!("{} after {}{}", message("receives"), way().unwrap_or_default(), delayed(run, event)),
         What::Drop if !event.met.is_empty() => format!("{}: {}", message("never gets"), met(event)),
         What::Drop if event.process.is_some() => format!("{}: it is down", message("never gets")),
@@ -262,7 +265,7 @@ pub fn phrase(run: &Run, event: &Event) -> String {
         What::Refuse => format!("refuses the message: {}", event.text),
         What::Timer if event.tag == Alarm::CHILD_CRASH => "has a child that crashes".to_owned(),
         What::Timer if event.tag == Alarm::NOTICE => "gets a notice from its machine".to_owned(),
-        What::Timer if event.tag >= Alarm::NEXT_JOB => "runs the next job of its supervision tree".to_owned(),
+        What::Timer if event.tag >= Alarm::NEXT_JOB => "goes on".to_owned(),
         What::Timer if event.tag == WAKE_UP => "wakes up".to_owned(),
         What::Timer => format!("timer {} fires", event.tag),
         What::Boot => format!("starts for the {} time", ordinal(event.tag)),
@@ -278,6 +281,38 @@ pub fn phrase(run: &Run, event: &Event) -> String {
         What::Strike => format!("fault begins: {window}"),
         What::Relief => format!("fault ends: {window}"),
     }
+}
+
+/// The same for a child or an entity. `how` follows the sender of its message.
+pub(crate) fn turn_phrase(run: &Run, event: &Event, turn: &Turn, how: &str) -> String {
+    let value = |text: &str| run.quote(readable(text, run), VALUE_CHARS);
+    match &turn.input {
+        Input::Own(words) => value(words),
+        Input::Chore(words) => (*words).to_owned(),
+        Input::Message { from, sender, protocol, text } => {
+            let from = Some(from.0 as usize).filter(|from| *from < run.processes.len());
+            let sender = Some(&**sender).filter(|it| !it.is_empty()).or_else(|| sender_of(run, event, from));
+            let sender = run.actor_name(from, sender.unwrap_or_default());
+            format!("hears from {sender}{how}: {}", with_request(value(text), protocol))
+        }
+    }
+}
+
+/// Adds to a reply what it answers.
+pub(crate) fn with_request(text: String, protocol: &str) -> String {
+    match protocol.strip_suffix(".answer") {
+        Some(request) => format!("{text} (reply to {})", request.split('/').next().unwrap_or(request)),
+        None => text,
+    }
+}
+
+/// The child or the entity of the process `from` that has sent the message of an event.
+fn sender_of<'r>(run: &'r Run, event: &Event, from: Option<usize>) -> Option<&'r str> {
+    let cause =
+        event.cause.map(|cause| &run.events[cause]).filter(|it| event.message.is_some() && it.process == from)?;
+    let is_send = |it: &Effect| matches!(it.deed, Deed::Send { fate, .. } if fate == run.index(event.number));
+    let sent = cause.effects.iter().position(is_send)?;
+    cause.turns.iter().rfind(|(before, _)| *before <= sent).map(|(_, turn)| &*turn.actor)
 }
 
 /// The network faults that affected a message that arrived.

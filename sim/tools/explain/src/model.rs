@@ -4,6 +4,7 @@
 
 use contract::fact::Name;
 use contract::plan::{Plan, ProcessPlan};
+use contract::report::{Input, Turn};
 use contract::timer::Alarm;
 use contract::{Protocol, Value};
 use kernel::{DiskCall, Family, FaultKind, FaultSpec, FaultVariant, What};
@@ -129,6 +130,8 @@ pub struct Event {
     pub met: Vec<usize>,
     /// Whether a hosted program woke up, or got a packet without data, and at most read files or sent such packets.
     pub is_idle: bool,
+    /// The children and entities that act in it, each with the number of effects before its turn.
+    pub turns: Vec<(usize, Turn)>,
 }
 
 /// An operation of a client.
@@ -292,6 +295,25 @@ impl Run {
         process.map_or("nobody", |process| &self.processes[process].name)
     }
 
+    /// The name of a [`Turn::actor`] in a process, as in `shop-1/order-7`.
+    pub(crate) fn actor_name(&self, process: Option<usize>, actor: &str) -> String {
+        let name = without_main(self.process_name(process));
+        match actor.chars().next() {
+            None => name.to_owned(),
+            Some('/') => format!("{name}{actor}"),
+            // An entity's name begins with that of its process.
+            Some(_) => format!("{}/{actor}", name.split('/').next().unwrap_or(name)),
+        }
+    }
+
+    /// Like [`Run::place`], or else the child or the entity that acts there.
+    pub(crate) fn actor(&self, event: &Event) -> String {
+        match event.turn().filter(|turn| !turn.actor.is_empty()) {
+            Some(turn) => self.actor_name(event.process, &turn.actor),
+            None => self.place(event).to_owned(),
+        }
+    }
+
     /// Where an event happened: its process or its node.
     pub fn place(&self, event: &Event) -> &str {
         match (event.process, event.node) {
@@ -309,7 +331,24 @@ pub fn index(events: &[Event], number: u64) -> Option<usize> {
     (index < events.len()).then_some(index)
 }
 
+/// The name of a node stands for its process `main`.
+pub(crate) fn without_main(process: &str) -> &str {
+    process.trim_suffix("/main")
+}
+
 impl Event {
+    /// The turn that says most about it.
+    pub(crate) fn turn(&self) -> Option<&Turn> {
+        let turns = || self.turns.iter().map(|(_, turn)| turn).filter(|_| self.what != What::Boot);
+        let is_chore = |turn: &&Turn| matches!(turn.input, Input::Chore(_));
+        turns().find(|turn| !is_chore(turn)).or_else(|| turns().next())
+    }
+
+    /// Whether only the framework works in it, on behalf of children or entities.
+    pub(crate) fn is_chore(&self) -> bool {
+        self.turn().is_some_and(|turn| matches!(turn.input, Input::Chore(_)))
+    }
+
     /// Whether a machine tells its program something.
     pub(crate) fn is_notice(&self) -> bool {
         self.what == What::Timer && self.tag == Alarm::NOTICE

@@ -6,6 +6,7 @@ use crate::model::{
 };
 use crate::{idle, operations, touched};
 use contract::plan::{Plan, ProcessPlan, RoleKind};
+use contract::report::ProcessEvent;
 use contract::timer::Alarm;
 use contract::{NodeId, Time};
 use kernel::{FaultSpec, Happening, Note, What, World};
@@ -119,6 +120,7 @@ impl Builder {
             window: None,
             met: Vec::new(),
             is_idle: false,
+            turns: Vec::new(),
         };
         for note in happening.notes {
             self.note(&mut event, happening, note);
@@ -145,6 +147,7 @@ impl Builder {
                 let text = self.run.quote(fact.to_string(), TEXT_MAX);
                 (at.0, at.0, Deed::Fact { kind: fact.kind.to_string(), fields: fact.fields.clone(), text }, origin)
             }
+            Note::Process(ProcessEvent::Turn(turn)) => return event.turns.push((event.effects.len(), turn.clone())),
             _ => {
                 if let Some(sentence) = note.sentence() {
                     self.add_text(event, sentence);

@@ -9,7 +9,7 @@ pub const FACADE: &str = "stormproof";
 
 /// The inner crates by their folders. Unpacked packages do not say where they were. The public crates are in no group.
 const GROUPS: [(&str, &[&str]); 4] = [
-    ("actor", &["component", "contract", "log"]),
+    ("actor", &["component", "contract", "log", "macros"]),
     ("real", &["host", "net"]),
     ("simulator", &["hosted", "kernel", "kit", "oracles", "scenario"]),
     ("tools", &["explain", "probe", "runner", "search", "sources", "textio"]),

@@ -41,6 +41,11 @@ fn the_store_example_prints_what_its_pages_show() {
 }
 
 #[test]
+fn the_wallets_example_prints_what_its_pages_show() {
+    follow("wallets");
+}
+
+#[test]
 fn the_counter_example_prints_what_its_pages_show() {
     follow("counter");
 }

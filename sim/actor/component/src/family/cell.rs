@@ -5,11 +5,11 @@
 //! between any two, and reports show what caused it.
 
 use super::Planted;
-use super::tree::{Due, Kind, Mail, NEXT_JOB, Pace, ROOT, TURN, Task, Tree, mix};
+use super::tree::{Due, Kind, Mail, NEXT_JOB, Pace, ROOT, Sender, TURN, Task, Tree, mix};
 use crate::{Service, Serving, Supervision};
 use contract::cell::{Blueprint, Cell, Stop};
 use contract::message::{Description, ForChild, Refused};
-use contract::report::{Style, View};
+use contract::report::{Input, Style, View};
 use contract::timer::Alarm;
 use contract::{Duration, Halt, Host, Payload, ProcessId, Protocol, mark};
 use std::any::TypeId;
@@ -50,13 +50,22 @@ impl Blueprint for Family {
 
 impl Tree {
     /// Puts a message into a member's mailbox.
-    pub(super) fn post(&mut self, id: u64, from: ProcessId, mail: Mail, host: &mut dyn Host) {
-        if !self.queue(id, Task::Hear(from, mail)) {
+    pub(super) fn post(&mut self, id: u64, sender: Sender, mail: Mail, host: &mut dyn Host) {
+        let message = if let Mail::Value(message) = &mail { message.name() } else { "" };
+        let (is_diverted, task) = (sender.0 == host.me() && self.is_diverted(id), Task::Hear(sender, mail));
+        if !(if is_diverted { self.divert(id, task) } else { self.queue(id, task) }) {
             host.mark(match self.nodes.get(id) {
                 Some(node) => mark!("actor.mailbox_full", path = &*node.path),
-                None => mark!("actor.absent"),
+                None => mark!("actor.absent", from = sender.0.0, message = message),
             });
         }
+    }
+
+    /// The same for one that has come through the host.
+    fn take_mail(&mut self, id: u64, from: ProcessId, mail: Mail, host: &mut dyn Host) {
+        self.narrate(id, host, |_| Input::Chore("gets mail"));
+        self.diverted.clear();
+        self.post(id, Sender(from, ROOT), mail, host);
     }
 
     fn next_job(&mut self, host: &mut dyn Host) -> Result<(), Stop> {
@@ -104,10 +113,11 @@ impl Tree {
         }
     }
 
-    /// The running child that a crash with this random number hits.
-    fn victim(&self, random: u32) -> Option<u64> {
+    /// The running child that a crash with this generation hits.
+    fn victim(&self, generation: u32) -> Option<u64> {
         let running = self.nodes.keys(|node| node.life.number != 0).into_iter().filter(|id| *id != ROOT);
-        running.min_by_key(|id| mix(*id, random.into()))
+        let is_named = |id| self.nodes.peek(id, |node| Alarm::generation_for(&node.path)) == Some(generation);
+        running.min_by_key(|id| (!is_named(*id), mix(*id, generation.into())))
     }
 
     fn due(&self, alarm: Alarm) -> Option<(u64, Due)> {
@@ -127,9 +137,9 @@ impl Cell for Tree {
         if payload.protocol() == ForChild::PROTOCOL {
             let unknown = |_| Stop::Refused(Refused::UnknownProtocol(ForChild::PROTOCOL));
             let ForChild { child, message } = *payload.into_any().downcast().map_err(unknown)?;
-            self.post(child, from, Mail::Value(message), host);
+            self.take_mail(child, from, Mail::Value(message), host);
         } else {
-            self.hear(ROOT, from, Mail::Value(payload), host)?;
+            self.hear(ROOT, Sender(from, ROOT), Mail::Value(payload), host)?;
         }
         self.go_on(host)
     }
@@ -144,9 +154,9 @@ impl Cell for Tree {
         if protocol == ForChild::PROTOCOL {
             let (child, protocol, bytes) =
                 ForChild::open(bytes).ok_or(Stop::Refused(Refused::UnknownProtocol(protocol)))?;
-            self.post(child, from, Mail::Bytes(protocol, bytes.into()), host);
+            self.take_mail(child, from, Mail::Bytes(protocol, bytes.into()), host);
         } else {
-            self.hear(ROOT, from, Mail::Bytes(protocol, bytes.into()), host)?;
+            self.hear(ROOT, Sender(from, ROOT), Mail::Bytes(protocol, bytes.into()), host)?;
         }
         self.go_on(host)
     }
@@ -157,11 +167,13 @@ impl Cell for Tree {
 
     fn fire(&mut self, alarm: Alarm, host: &mut dyn Host) -> Result<bool, Stop> {
         let done = match alarm.slot {
-            Alarm::CHILD_CRASH => {
-                self.victim(alarm.generation).map(|id| self.fail(id, contract::Halt::new("child_crash"), host))
-            }
+            Alarm::CHILD_CRASH => self.victim(alarm.generation).map(|id| {
+                self.narrate(id, host, |_| Input::Own("crashes".to_owned()));
+                self.fail(id, contract::Halt::new("child_crash"), host)
+            }),
             NEXT_JOB.. => {
                 self.awaits_turn = false;
+                self.narrate(ROOT, host, |_| Input::Chore("goes on"));
                 Some(self.next_job(host))
             }
             _ => self.due(alarm).map(|(id, due)| self.on_due(id, due, host)),

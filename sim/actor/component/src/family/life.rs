@@ -3,12 +3,12 @@
 //! An error from these functions is the root's own: the process halts, or refuses the message.
 
 use super::scope::Scope;
-use super::tree::{Due, Job, Mail, ROOT, State, Task, Tree};
+use super::tree::{Due, Job, Mail, ROOT, Sender, State, Task, Tree};
 use super::{Beyond, Defect, Ended, Fact, Restart, Stopping, Supervision, Why};
 use crate::Facts;
 use contract::cell::{Cell, Stop};
 use contract::time::nanos;
-use contract::{Halt, Host, Message, ProcessId, mark};
+use contract::{Halt, Host, Message, mark};
 use std::mem::take;
 use std::panic::{AssertUnwindSafe, catch_unwind, resume_unwind};
 use std::sync::Arc;
@@ -17,6 +17,7 @@ type Done = Result<(), Stop>;
 
 impl Tree {
     pub(super) fn work(&mut self, Job { id, born, task }: Job, host: &mut dyn Host) -> Done {
+        self.narrate_job(id, &task, host);
         let Some(node) = self.nodes.get(id).filter(|node| node.born == born) else { return Ok(()) };
         match (task, node.state) {
             (Task::Boot, State::Starting) => return self.boot(id, host),
@@ -30,14 +31,14 @@ impl Tree {
             }
             (Task::Tell(life, ended), _) if life == node.life.number => {
                 host.mark(Fact::Told { path: ended.path.clone(), watcher: node.path.to_string() }.into_fact());
-                return self.hear(id, host.me(), Mail::Value(ended), host);
+                return self.hear(id, Sender(host.me(), ROOT), Mail::Value(ended), host);
             }
             (Task::Stop, State::Paused) if self.planted.has(Defect::LostStop) => node.is_dismissed = false,
             (Task::Stop, State::Starting | State::Paused) => self.end(id, &Why::Stopped, false, host),
             (Task::Stop, State::Running) => self.stop(id, host),
             (Task::Close, State::Stopping) if node.blueprint.accepts(Stopping::PROTOCOL) => {
                 node.state = State::Closing;
-                return self.hear(id, host.me(), Mail::Value(Box::new(Stopping)), host);
+                return self.hear(id, Sender(host.me(), ROOT), Mail::Value(Box::new(Stopping)), host);
             }
             (Task::Close, State::Stopping) => self.end(id, &Why::Stopped, false, host),
             (Task::Kill, _) => self.end(id, &Why::Killed, false, host),
@@ -48,6 +49,7 @@ impl Tree {
     }
 
     pub(super) fn on_due(&mut self, id: u64, due: Due, host: &mut dyn Host) -> Done {
+        self.narrate_due(id, due, host);
         match due {
             Due::Own(alarm) => return self.handle(id, host, |cell, scope| cell.fire(alarm, scope).map(drop)),
             Due::Deadline => self.end(id, &Why::Killed, false, host),
@@ -81,7 +83,9 @@ impl Tree {
         })
     }
 
-    pub(super) fn hear(&mut self, id: u64, from: ProcessId, mail: Mail, host: &mut dyn Host) -> Done {
+    pub(super) fn hear(&mut self, id: u64, sender: Sender, mail: Mail, host: &mut dyn Host) -> Done {
+        self.narrate_mail(id, sender, &mail, host);
+        let Sender(from, _) = sender;
         self.handle(id, host, |cell, scope| match mail {
             Mail::Value(message) => cell.deliver(from, message, scope),
             Mail::Bytes(protocol, bytes) => cell.deliver_bytes(from, protocol, &bytes, scope),
@@ -104,6 +108,7 @@ impl Tree {
 
     /// Runs a member's code and acts on how it ends. After a panic its state is dropped unread, as unwind safety asks.
     fn guard(&mut self, id: u64, host: &mut dyn Host, code: impl FnOnce(&mut Scope<'_>) -> Done) -> Done {
+        self.diverted.clear();
         let mut scope = Scope { tree: self, host, id };
         if id == ROOT {
             return code(&mut scope);
@@ -211,7 +216,7 @@ impl Tree {
         let (life, mut watchers, parent, born) = (take(&mut node.life), node.watchers.clone(), node.parent, node.born);
         let ended = Ended { path: node.path.to_string(), why: why.clone(), restarts };
         for file in life.files {
-            host.storage().close(file);
+            self.files.close(file, host.storage());
         }
         for slot in life.slots.into_iter().flatten() {
             self.alarms.remove(slot.into());
@@ -226,7 +231,7 @@ impl Tree {
         if restarts {
             self.supervisor(parent).paused.insert(born, id);
         } else {
-            self.remove(id);
+            self.remove(id, why, host);
             self.close_if_childless(parent);
         }
     }

@@ -19,7 +19,9 @@
 //! | F5 | a watcher is told of each end |
 
 mod cell;
+mod files;
 mod life;
+mod narration;
 mod outline;
 mod scope;
 mod table;
@@ -118,7 +120,7 @@ pub struct Ended {
 message!(Ended = "actor.ended/1");
 
 impl Ended {
-    /// The actor's name.
+    /// The actor's name, in which `%2f` stands for a slash and `%25` for a percent sign.
     pub fn name(&self) -> &str {
         self.path.rsplit('/').next().unwrap_or_default()
     }
@@ -157,14 +159,12 @@ impl fmt::Display for Why {
 /// Why a child was not spawned.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum SpawnError {
-    /// There is a child of that name, perhaps one that is stopping. Use it, or watch it and try again.
+    /// There is a child of that name, perhaps one that is stopping. Use [`Ctx::child_or_spawn`], or watch it and try again.
     Taken,
     /// The parent has as many children as it may, or the tree is 32 levels deep. Try again later.
     Full,
     /// The parent is stopping. Drop the work.
     Stopping,
-    /// The name is not valid; see [`is_name`].
-    Name,
 }
 
 impl From<SpawnError> for Halt {
@@ -173,14 +173,11 @@ impl From<SpawnError> for Halt {
             SpawnError::Taken => "cannot spawn: a child has that name",
             SpawnError::Full => "cannot spawn: too many children",
             SpawnError::Stopping => "cannot spawn while stopping",
-            SpawnError::Name => {
-                "cannot spawn: a name has 1 to 128 of a-z, 0-9 and -_.:@, and does not start with a dot"
-            }
         })
     }
 }
 
-/// Whether a child can have this name. It also names a directory, on file systems that may ignore case.
+/// Whether a child's directory can have its name as it is, also on file systems that ignore case.
 pub fn is_name(name: &str) -> bool {
     let is_plain =
         name.bytes().all(|byte| matches!(byte, b'a'..=b'z' | b'0'..=b'9' | b'-' | b'_' | b'.' | b':' | b'@'));
@@ -282,12 +279,19 @@ impl<S: Service> Ctx<'_, S> {
         Some(self.handle(id))
     }
 
-    /// The child of that name, which is spawned if there is none.
+    /// The child of that name, which is spawned if there is none. If it is stopping, another one follows it, and gets what
+    /// the running handler sends to it.
     ///
     /// # Errors
     /// See [`SpawnError`].
     pub fn child_or_spawn<C: Service>(&mut self, name: &str, config: &Arc<C::Config>) -> Result<Handle<C>, SpawnError> {
-        self.child(name).map_or_else(|| self.spawn(name, Arc::clone(config)), Ok)
+        if let Some(child) = self.child(name) {
+            return Ok(child);
+        }
+        let kind = (TypeId::of::<C>(), contract::cell::blueprint::<Serving<C>>(Arc::clone(config)));
+        let (tree, me) = self.family();
+        let id = tree.add_or_follow(me, name, kind, C::supervision(config))?;
+        Ok(self.handle(id))
     }
 
     /// This service, for the configuration of its children.
@@ -325,7 +329,10 @@ impl<S: Service> Ctx<'_, S> {
 
     fn dismiss<C>(&mut self, actor: &Handle<C>, how: Task) {
         assert!(actor.id != tree::ROOT, "the root ends with its process");
-        if self.family().0.dismiss(actor.id, how) {
+        let tree = self.family().0;
+        if tree.is_diverted(actor.id) {
+            tree.divert(actor.id, how);
+        } else if tree.dismiss(actor.id, how) {
             self.emit(Fact::Stopping { path: actor.path.to_string() });
         }
     }

@@ -1,13 +1,13 @@
 //! The host as one member of a family sees it: its own address, timers, random numbers and directory.
 
-use super::tree::{Due, Mail, ROOT, Tree, mix};
+use super::files::directory_of;
+use super::tree::{Due, Mail, ROOT, Sender, Tree, mix};
 use contract::disk::{Space, Stat, Storage};
 use contract::host::{Host, Identity, Liveness};
-use contract::report::ProcessEvent;
+use contract::report::{ProcessEvent, Style};
 use contract::timer::Alarm;
 use contract::{DiskError, Duration, Fact, File, Open, Payload, Pid, ProcessId, Time, Wall};
 use std::any::Any;
-use std::sync::Arc;
 
 pub(super) struct Scope<'s> {
     pub(super) tree: &'s mut Tree,
@@ -48,7 +48,13 @@ impl Host for Scope<'_> {
     }
     fn send_to_child(&mut self, to: ProcessId, child: u64, payload: Box<dyn Payload>) {
         if to == self.host.me() {
-            self.tree.post(child, to, Mail::Value(payload), self.host);
+            self.host.narrate_event(&|| {
+                let name = self.tree.name_of(child);
+                let name =
+                    if child == ROOT { "the root" } else { name.strip_prefix('/').unwrap_or("a child that is gone") };
+                ProcessEvent::Remark(format!("sends to {name}: {}", Style::Story.format(&payload)))
+            });
+            self.tree.post(child, Sender(to, self.id), Mail::Value(payload), self.host);
         } else {
             self.host.send_to_child(to, child, payload);
         }
@@ -86,17 +92,17 @@ impl Scope<'_> {
             return Err(DiskError::Invalid);
         }
         let folder = self.folder(self.id)?;
-        Ok([&folder[1..], if path.is_empty() { "" } else { "/" }, path].concat())
+        Ok([&*folder, if path.is_empty() { "" } else { "/" }, path].concat())
     }
 
     /// Makes a member's directory durable before anything is put into it, so only an empty one can be in doubt.
-    fn folder(&mut self, id: u64) -> Result<Arc<str>, DiskError> {
+    fn folder(&mut self, id: u64) -> Result<String, DiskError> {
         let node = self.tree.node(id);
-        let (path, parent) = (Arc::clone(&node.path), node.parent);
+        let (path, parent) = (directory_of(&node.path), node.parent);
         if node.has_folder {
             return Ok(path);
         }
-        let (above, folder, random) = (self.folder(parent)?, &path[1..], self.random());
+        let (above, folder, random) = (self.folder(parent)?, &*path, self.random());
         let disk = self.host.storage();
         match disk.list(folder) {
             Ok(names) if !names.is_empty() => {}
@@ -105,13 +111,22 @@ impl Scope<'_> {
                 let aside = format!("{folder}~{random:x}");
                 disk.rename(folder, &aside)?;
                 disk.rename(&aside, folder)?;
-                disk.sync_dir(&above[1..])?;
+                disk.sync_dir(&above)?;
             }
-            Err(DiskError::NotFound) => disk.mkdir(folder).and_then(|()| disk.sync_dir(&above[1..]))?,
+            Err(DiskError::NotFound) => disk.mkdir(folder).and_then(|()| disk.sync_dir(&above))?,
             Err(error) => return Err(error),
         }
         self.tree.node(id).has_folder = true;
         Ok(path)
+    }
+
+    fn real(&mut self, file: File, changes: bool) -> Result<File, DiskError> {
+        self.tree.files.real(file, changes, self.host.storage())
+    }
+
+    fn pin_below(&mut self, path: &str) -> Result<Vec<(File, String)>, DiskError> {
+        let own = self.tree.node(self.id).life.files.clone();
+        self.tree.files.pin_below(&own, path, self.host.storage())
     }
 }
 
@@ -123,54 +138,62 @@ impl Storage for Scope<'_> {
         self.host.storage().note_oversized_entry();
     }
     fn open(&mut self, path: &str, mode: Open) -> Result<File, DiskError> {
-        let file = self.path(path).and_then(|path| self.host.storage().open(&path, mode))?;
+        let file = self.path(path).and_then(|path| self.tree.files.open(path, mode, self.host.storage()))?;
         self.tree.node(self.id).life.files.push(file);
         Ok(file)
     }
-    /// Only its own files: the number of one that it has closed already may be a sibling's by now.
     fn close(&mut self, file: File) {
-        let own = self.tree.node(self.id).life.files.extract_if(.., |open| *open == file);
-        for file in own {
-            self.host.storage().close(file);
+        let own = &mut self.tree.node(self.id).life.files;
+        if own.extract_if(.., |open| *open == file).count() > 0 {
+            self.tree.files.close(file, self.host.storage());
         }
     }
     fn lock_shared(&mut self, file: File) -> Result<(), DiskError> {
-        self.host.storage().lock_shared(file)
+        self.tree.files.pin(file, self.host.storage())?;
+        self.real(file, false).and_then(|file| self.host.storage().lock_shared(file))
     }
     fn is_locked(&mut self, file: File) -> Result<bool, DiskError> {
-        self.host.storage().is_locked(file)
+        self.real(file, false).and_then(|file| self.host.storage().is_locked(file))
     }
     fn append(&mut self, file: File, bytes: &[u8]) -> Result<usize, DiskError> {
-        self.host.storage().append(file, bytes)
+        self.real(file, true).and_then(|file| self.host.storage().append(file, bytes))
     }
     fn read_at(&mut self, file: File, offset: u64, into: &mut [u8]) -> Result<usize, DiskError> {
-        self.host.storage().read_at(file, offset, into)
+        self.real(file, false).and_then(|file| self.host.storage().read_at(file, offset, into))
     }
     fn write_at(&mut self, file: File, offset: u64, bytes: &[u8]) -> Result<usize, DiskError> {
-        self.host.storage().write_at(file, offset, bytes)
+        self.real(file, true).and_then(|file| self.host.storage().write_at(file, offset, bytes))
     }
     fn truncate(&mut self, file: File, len: u64) -> Result<(), DiskError> {
-        self.host.storage().truncate(file, len)
+        self.real(file, true).and_then(|file| self.host.storage().truncate(file, len))
     }
     fn len(&mut self, file: File) -> Result<u64, DiskError> {
-        self.host.storage().len(file)
+        self.real(file, false).and_then(|file| self.host.storage().len(file))
     }
     fn sync(&mut self, file: File) -> Result<(), DiskError> {
-        self.host.storage().sync(file)
+        self.tree.files.sync(file, self.host.storage())
     }
     fn sync_dir(&mut self, path: &str) -> Result<(), DiskError> {
         self.path(path).and_then(|path| self.host.storage().sync_dir(&path))
     }
     fn rename(&mut self, from: &str, to: &str) -> Result<(), DiskError> {
         let (from, to) = (self.path(from)?, self.path(to)?);
-        self.host.storage().rename(&from, &to)
+        let moved = self.pin_below(&from)?;
+        self.pin_below(&to)?;
+        self.host.storage().rename(&from, &to)?;
+        for (file, rest) in moved {
+            self.tree.files.unpin(file, to.clone() + &rest);
+        }
+        Ok(())
     }
     fn link(&mut self, existing: &str, to: &str) -> Result<(), DiskError> {
         let (existing, to) = (self.path(existing)?, self.path(to)?);
         self.host.storage().link(&existing, &to)
     }
     fn unlink(&mut self, path: &str) -> Result<(), DiskError> {
-        self.path(path).and_then(|path| self.host.storage().unlink(&path))
+        let path = self.path(path)?;
+        self.pin_below(&path)?;
+        self.host.storage().unlink(&path)
     }
     fn mkdir(&mut self, path: &str) -> Result<(), DiskError> {
         self.path(path).and_then(|path| self.host.storage().mkdir(&path))

@@ -3,12 +3,15 @@
 //! Ids, random numbers and the slots of alarms are hashes of a member's path. So what the simulator draws for one
 //! member stays the same when another one is removed.
 
+use super::files::Files;
 use super::table::Table;
-use super::{Ended, Planted, SpawnError, Supervision, Why, is_name};
+use super::{Ended, Fact, Planted, SpawnError, Supervision, Why};
+use crate::Facts;
 use contract::cell::{Blueprint, Cell};
 use contract::timer::Alarm;
 use contract::{Duration, File, Host, Payload, ProcessId, Protocol, Time, mark};
 use std::any::TypeId;
+use std::borrow::Cow;
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;
 use xxhash_rust::xxh3::xxh3_64_with_seed;
@@ -44,6 +47,9 @@ pub(super) struct Tree {
     pub(super) in_production: bool,
     /// Whether the running handler has called `exit`.
     pub(super) exits: bool,
+    /// The stopping children whose successors get what the running handler sends.
+    pub(super) diverted: Vec<u64>,
+    pub(super) files: Files,
     pub(super) planted: Planted,
 }
 
@@ -91,10 +97,30 @@ pub(super) struct Node {
     jobs: u64,
     /// Mail that waits for its start.
     pub(super) held: Vec<Task>,
+    /// The members that take its name in turn.
+    successors: VecDeque<Successor>,
     /// Its watchers, and which of their incarnations asked.
     pub(super) watchers: BTreeMap<u64, u64>,
     pub(super) life: Life,
 }
+
+/// A member that waits until its name is free.
+#[derive(Clone)]
+struct Successor {
+    kind: Kind,
+    rules: Option<Supervision>,
+    tasks: Vec<Task>,
+}
+
+impl Successor {
+    fn is_dismissed(&self) -> bool {
+        self.tasks.iter().any(|task| matches!(task, Task::Stop | Task::Kill))
+    }
+}
+
+/// Who has sent a message: a process, and a member of it if that is this one.
+#[derive(Clone, Copy)]
+pub(super) struct Sender(pub(super) ProcessId, pub(super) u64);
 
 /// See the diagram of the [module](super).
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -139,7 +165,7 @@ pub(super) struct Job {
 #[derive(Clone)]
 pub(super) enum Task {
     Boot,
-    Hear(ProcessId, Mail),
+    Hear(Sender, Mail),
     /// For this incarnation of a watcher.
     Tell(u64, Box<Ended>),
     Stop,
@@ -177,6 +203,15 @@ pub(super) fn mix(key: u64, number: u64) -> u64 {
     xxh3_64_with_seed(&(u128::from(key) << 64 | u128::from(number)).to_le_bytes(), 0)
 }
 
+/// A name as a part of a path.
+fn escaped(name: &str) -> Cow<'_, str> {
+    match name {
+        "" => "%".into(),
+        _ if name.contains(['%', '/']) => name.replace('%', "%25").replace('/', "%2f").into(),
+        _ => name.into(),
+    }
+}
+
 /// A service's type, and how to start it.
 pub(super) type Kind = (TypeId, Arc<dyn Blueprint>);
 
@@ -206,6 +241,7 @@ impl Node {
             room: ROOT_MAILBOX,
             jobs: 0,
             held: Vec::new(),
+            successors: VecDeque::new(),
             watchers: BTreeMap::new(),
             life: Life::default(),
         }
@@ -236,9 +272,66 @@ impl Tree {
     }
 
     pub(super) fn find(&mut self, parent: u64, name: &str, kind: TypeId) -> Option<u64> {
+        let name = escaped(name);
         let id = xxh3_64_with_seed(name.as_bytes(), parent);
         let node = self.nodes.get(id).filter(|node| node.kind == kind && !node.is_dismissed)?;
-        (node.parent == parent && node.path.rsplit('/').next() == Some(name)).then_some(id)
+        (node.parent == parent && node.path.rsplit('/').next() == Some(&name)).then_some(id)
+    }
+
+    /// Like [`Tree::add`], but a child of that name and type that is stopping gets a successor.
+    pub(super) fn add_or_follow(
+        &mut self,
+        parent: u64,
+        name: &str,
+        kind: Kind,
+        rules: Option<Supervision>,
+    ) -> Result<u64, SpawnError> {
+        let id = xxh3_64_with_seed(escaped(name).as_bytes(), parent);
+        let is_running = self.node(parent).state == State::Running;
+        let Some(node) = self.nodes.get(id).filter(|node| is_running && node.is_dismissed && node.kind == kind.0)
+        else {
+            return self.add(parent, name, kind, rules);
+        };
+        // One that is not going to hear anything would only take up room.
+        node.successors.pop_back_if(|last| matches!(last.tasks[..], [Task::Stop | Task::Kill, ..]));
+        if node.successors.back().is_none_or(Successor::is_dismissed) {
+            node.successors.push_back(Successor { kind, rules, tasks: Vec::new() });
+        }
+        self.diverted.push(id);
+        Ok(id)
+    }
+
+    pub(super) fn is_diverted(&self, id: u64) -> bool {
+        self.diverted.contains(&id)
+    }
+
+    /// Keeps a job for the last successor of a member; `false` if there is no room for a message.
+    pub(super) fn divert(&mut self, id: u64, task: Task) -> bool {
+        let node = self.node(id);
+        let Some(room) = node.room.checked_sub(u32::from(matches!(task, Task::Hear(..)))) else { return false };
+        let Some(last) = node.successors.back_mut() else { unreachable!("only a member with a successor is diverted") };
+        last.tasks.push(task);
+        node.room = room;
+        true
+    }
+
+    /// Gives the name of a member that is gone to its first successor.
+    fn succeed(&mut self, gone: &mut Node, host: &mut dyn Host) {
+        let Some(Successor { kind, rules, tasks }) = gone.successors.pop_front() else { return };
+        let name = gone.path.rsplit('/').next().unwrap_or_default();
+        // Their parent may be ending too.
+        let Ok(id) = self.insert(gone.parent, name, kind, rules) else { return };
+        for task in tasks {
+            if matches!(task, Task::Hear(..)) {
+                self.queue(id, task);
+            } else if self.dismiss(id, task) {
+                host.mark(Fact::Stopping { path: gone.path.to_string() }.into_fact());
+            }
+        }
+        let node = self.node(id);
+        node.successors = std::mem::take(&mut gone.successors);
+        let waiting = node.successors.iter().flat_map(|it| &it.tasks).filter(|task| matches!(task, Task::Hear(..)));
+        node.room = node.room.saturating_sub(waiting.count() as u32);
     }
 
     pub(super) fn add(
@@ -248,13 +341,15 @@ impl Tree {
         kind: Kind,
         rules: Option<Supervision>,
     ) -> Result<u64, SpawnError> {
+        self.insert(parent, &escaped(name), kind, rules)
+    }
+
+    fn insert(&mut self, parent: u64, name: &str, kind: Kind, rules: Option<Supervision>) -> Result<u64, SpawnError> {
         let id = xxh3_64_with_seed(name.as_bytes(), parent);
         let Supervisor { rules: Supervision { children: most, mailbox: room, .. }, children, youngest: older, .. } =
             *self.supervisor(parent);
         let path = [self.node(parent).path.trim_end_matches('/'), "/", name].concat();
-        if !is_name(name) {
-            return Err(SpawnError::Name);
-        } else if self.node(parent).state != State::Running {
+        if self.node(parent).state != State::Running {
             return Err(SpawnError::Stopping);
         } else if self.nodes.get(id).is_some() {
             return Err(SpawnError::Taken);
@@ -275,8 +370,9 @@ impl Tree {
         Ok(id)
     }
 
-    pub(super) fn remove(&mut self, id: u64) {
-        let Some(node) = self.nodes.remove(id) else { unreachable!("a member is removed once") };
+    /// Its successor takes its place, unless it has ended with its parent.
+    pub(super) fn remove(&mut self, id: u64, why: &Why, host: &mut dyn Host) {
+        let Some(mut node) = self.nodes.remove(id) else { unreachable!("a member is removed once") };
         assert!(node.life.number == 0, "its incarnation has ended");
         if node.older != ROOT {
             self.node(node.older).younger = node.younger;
@@ -288,6 +384,9 @@ impl Tree {
         let supervisor = self.supervisor(node.parent);
         supervisor.children -= 1;
         supervisor.paused.remove(&node.born);
+        if *why != Why::Parent {
+            self.succeed(&mut node, host);
+        }
     }
 
     /// A new incarnation. Its random numbers differ from those of earlier ones, or it would take their answers for its own.

@@ -1,5 +1,6 @@
 //! The interface of oracles, and the violations that they report.
 
+mod actors;
 mod names;
 mod promises;
 mod typed;

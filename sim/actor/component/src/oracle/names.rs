@@ -1,5 +1,6 @@
 //! Lets an oracle write the name of a process, although its facts have only numbers.
 
+use super::actors;
 use contract::ProcessId;
 use std::cell::RefCell;
 use std::sync::Arc;
@@ -19,6 +20,19 @@ pub struct ProcessName {
 thread_local! {
     /// Set only during [`with_names`]. Nothing but the wording of a report may depend on it.
     static NAMES: RefCell<Option<ProcessNames>> = const { RefCell::new(None) };
+    /// The same for [`with_actors`].
+    static ACTORS: RefCell<Option<actors::Names>> = const { RefCell::new(None) };
+}
+
+/// Runs `body`, in which an oracle also writes the names of these actors.
+pub(super) fn with_actors<T>(names: &actors::Names, body: impl FnOnce() -> T) -> T {
+    if names.is_empty() {
+        return body();
+    }
+    ACTORS.set(Some(Arc::clone(names)));
+    let result = body();
+    ACTORS.set(None);
+    result
 }
 
 /// Runs `body`, in which oracles write these names.
@@ -44,5 +58,10 @@ pub fn client_name_of(process: ProcessId) -> String {
 }
 
 fn known(process: ProcessId) -> Option<ProcessName> {
+    if let Some((process, actor)) = ACTORS.with_borrow(|names| actors::find(names.as_ref()?, process)) {
+        let [process, client] = [name_of(process), client_name_of(process)];
+        let inside = |name: String| format!("{name}/{}", actor.trim_prefix('/'));
+        return Some(ProcessName { process: inside(process), client: inside(client) });
+    }
     NAMES.with_borrow(|names| names.as_ref()?.get(process.0 as usize).cloned())
 }

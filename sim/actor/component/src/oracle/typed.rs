@@ -1,5 +1,7 @@
 //! Oracles that read typed facts.
 
+use super::actors::Actors;
+use super::names::with_actors;
 use crate::facts::{Facts, read};
 use crate::oracle::{DynOracle, OracleKind, Promises, Violation};
 use contract::{Observed, ProcessId, Value};
@@ -16,6 +18,8 @@ pub trait Oracle: Clone + Default + Send + 'static {
     const ABOUT: &'static str;
     /// The ids of the invariants that it may report.
     const INVARIANTS: &'static [&'static str];
+    /// Whether each child and entity counts as a process of its own, with its own id, incarnations and ends.
+    const BY_ACTOR: bool = false;
 
     /// Checks the next fact, in time order. The event that carried it is added to the evidence automatically.
     #[doc(alias = "observe")]
@@ -97,20 +101,27 @@ pub trait Oracle: Clone + Default + Send + 'static {
 
 /// Makes the oracle available to scenario files.
 pub fn oracle<O: Oracle>() -> OracleKind {
-    OracleKind {
-        name: O::NAME,
-        about: O::ABOUT,
-        invariants: O::INVARIANTS,
-        make: || Box::new(Typed { oracle: O::default(), incarnations: BTreeMap::new(), judged: 0 }),
-    }
+    OracleKind { name: O::NAME, about: O::ABOUT, invariants: O::INVARIANTS, make: || Box::new(Typed::<O>::default()) }
 }
 
-#[derive(Clone)]
+#[derive(Clone, Default)]
 struct Typed<O> {
     oracle: O,
     /// The latest known incarnation of each process that emitted a fact for this oracle.
     incarnations: BTreeMap<ProcessId, u32>,
+    actors: Actors,
     judged: u64,
+}
+
+/// The kind of the fact that a child has ended.
+const CHILD_ENDED: &str = "actor.ended";
+
+impl<O: Oracle> Typed<O> {
+    fn end_actors(&mut self, process: ProcessId, only: Option<&str>) {
+        for actor in self.actors.end(process, only) {
+            self.oracle.ended(actor);
+        }
+    }
 }
 
 impl<O: Oracle> DynOracle for Typed<O> {
@@ -121,6 +132,9 @@ impl<O: Oracle> DynOracle for Typed<O> {
     fn observe(&mut self, seen: &Observed) -> Result<(), Violation> {
         let fact = read::<O::Fact>(O::NAME, seen)?;
         debug_assert!(fact.is_none() || self.reads_kind(&seen.mark.kind), "{} denies a kind that it reads", O::NAME);
+        if O::BY_ACTOR && seen.mark.kind == CHILD_ENDED {
+            self.end_actors(seen.process, Some(seen.mark.text("path").unwrap_or_default()));
+        }
         let exits = seen.mark.kind == "system.exit";
         if fact.is_none() && !exits && seen.mark.kind != "system.boot" {
             return Ok(());
@@ -129,22 +143,27 @@ impl<O: Oracle> DynOracle for Typed<O> {
         if exits || *known < seen.incarnation {
             *known = seen.incarnation.max(*known);
             self.oracle.ended(seen.process);
+            self.end_actors(seen.process, None);
         }
         let Some(fact) = fact else { return Ok(()) };
         self.judged += u64::from(self.oracle.counts(&fact));
-        self.oracle.see(fact, seen).map_err(|violation| violation.seen_in(&[seen.event]))
+        let own = if O::BY_ACTOR { self.actors.own_fact(seen) } else { None };
+        let verdict = with_actors(&self.actors.names, || self.oracle.see(fact, own.as_ref().unwrap_or(seen)));
+        verdict.map_err(|violation| violation.seen_in(&[seen.event]))
     }
 
     fn reads_kind(&self, kind: &str) -> bool {
-        O::Fact::may_have_kind(kind) || matches!(kind, "system.exit" | "system.boot")
+        O::Fact::may_have_kind(kind)
+            || matches!(kind, "system.exit" | "system.boot")
+            || O::BY_ACTOR && kind == CHILD_ENDED
     }
 
     fn finish(&mut self) -> Result<(), Violation> {
-        self.oracle.at_rest()
+        with_actors(&self.actors.names, || self.oracle.at_rest())
     }
 
     fn pending(&self) -> Option<String> {
-        self.oracle.waits_for()
+        with_actors(&self.actors.names, || self.oracle.waits_for())
     }
 
     fn first_wait(&self) -> Option<String> {
@@ -171,7 +190,9 @@ impl<O: Oracle> DynOracle for Typed<O> {
     }
 
     fn excuse(&mut self, process: ProcessId) {
-        self.oracle.excuse(process);
+        for actor in self.actors.of(process).chain([process]) {
+            self.oracle.excuse(actor);
+        }
     }
 
     fn judged(&self) -> u64 {

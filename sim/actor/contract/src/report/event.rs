@@ -1,5 +1,6 @@
 //! What happens inside a process, and what its packets are for.
 
+use crate::ProcessId;
 use std::fmt::{self, Display, Formatter};
 
 /// Something that happened inside a process, where its host cannot see it.
@@ -23,6 +24,48 @@ pub enum ProcessEvent {
     RequestExpired,
     /// Reports print this sentence, and draw no conclusion from it.
     Remark(String),
+    /// What follows is done by one of the actors inside the process.
+    Turn(Turn),
+}
+
+/// The beginning of what a child or an entity does in an event.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Turn {
+    /// A child's path, which begins with a slash, or an entity's name. It is empty for the process itself.
+    pub actor: String,
+    /// Why it acts.
+    pub input: Input,
+}
+
+/// Why an actor inside a process acts. Values are in [`Style::Story`](super::Style::Story).
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum Input {
+    /// It hears a message.
+    Message {
+        /// The sender's process.
+        from: ProcessId,
+        /// The sender in that, like [`Turn::actor`], if it is known.
+        sender: String,
+        /// The name of the message's protocol.
+        protocol: &'static str,
+        /// The message.
+        text: String,
+    },
+    /// Anything else that its own code handles, in words that follow its name.
+    Own(String),
+    /// The same for the framework's work on its behalf.
+    Chore(&'static str),
+}
+
+impl Display for Turn {
+    fn fmt(&self, f: &mut Formatter<'_>) -> fmt::Result {
+        let words = match &self.input {
+            Input::Message { text, .. } => format!("hears {text}"),
+            Input::Own(words) => words.clone(),
+            Input::Chore(words) => (*words).to_owned(),
+        };
+        f.write_str(format!("{} {words}", self.actor).replace(super::TAG, "").trim())
+    }
 }
 
 impl Display for ProcessEvent {
@@ -33,7 +76,8 @@ impl Display for ProcessEvent {
             ProcessEvent::Executed(path) => write!(f, "runs {}", path.escape_debug()),
             ProcessEvent::Preempted(text) => write!(f, "preempted: {text}"),
             ProcessEvent::RequestExpired => f.write_str("gives a request up at its deadline"),
-            ProcessEvent::Remark(text) => f.write_str(text),
+            ProcessEvent::Remark(text) => f.write_str(&text.replace(super::TAG, "")),
+            ProcessEvent::Turn(turn) => turn.fmt(f),
         }
     }
 }

@@ -4,6 +4,6 @@ pub(crate) mod event;
 pub(crate) mod style;
 pub(crate) mod view;
 
-pub use event::{PacketKind, ProcessEvent, TcpSegment};
+pub use event::{Input, PacketKind, ProcessEvent, TcpSegment, Turn};
 pub use style::{Style, TAG, is_story, tag};
 pub use view::{Parts, TimerView, View, Wait, Waiter};

@@ -192,7 +192,7 @@ impl World {
     }
 
     /// Begins an occurrence of a slot that has no schedule. A crash hits `victim` at once.
-    fn begin_unscheduled(&mut self, occurrence: Occurrence, number: u32, victim: ProcessId) {
+    fn begin_unscheduled(&mut self, mut occurrence: Occurrence, number: u32, victim: ProcessId) {
         let Occurrence { slot, target, lasts, .. } = occurrence;
         let slots = Arc::clone(&self.slots);
         let fault = slots[slot].fault().expect("every action has a schedule");
@@ -203,7 +203,8 @@ impl World {
             self.hit(slot, victim, lasts);
         } else {
             for target in victims {
-                self.strike(fault, &mut Occurrence { target, ..occurrence.clone() });
+                occurrence.target = target;
+                self.strike(fault, &mut occurrence);
             }
         }
         self.queue.push(self.now + lasts, Event::EndOccurrence(slot as u32));
@@ -330,7 +331,7 @@ impl World {
             }
             FaultVariant::DnsFailure => {} // Each lookup asks whether its node is a victim.
             FaultVariant::Sigterm | FaultVariant::Child | FaultVariant::Recreate => {
-                self.inject_crash(fault, occurrence)
+                self.inject_crash(fault, occurrence);
             }
             FaultVariant::LateStart => self.start_late(occurrence.slot, occurrence.target, occurrence.lasts),
             FaultVariant::Stays => self.change_builds(occurrence.slot, occurrence.target),
@@ -361,14 +362,16 @@ impl World {
 
     /// Schedules the occurrences of the armed slots that waited for this fact.
     #[cold]
-    pub(crate) fn trigger(&mut self, process: ProcessId, at: u64, kind: &str) {
+    pub(crate) fn trigger(&mut self, process: ProcessId, at: u64, fact: &contract::Fact) {
         if !self.faults.is_active() {
             return;
         }
         let node = self.topology.node_of(process);
         for (slot, spec) in Arc::clone(&self.slots).iter().enumerate() {
-            let is_awaited = spec.awaited_fact() == Some(kind) && spec.targets.contains(&node);
-            if !is_awaited || !self.faults.trigger(slot, process) {
+            let is_awaited = spec.awaited_fact() == Some(&fact.kind) && spec.targets.contains(&node);
+            // A family's own facts are about the member with their `path`, whoever states them.
+            let child = || fact.text("path").filter(|_| fact.kind.starts_with("actor.")).or(fact.text("actor"));
+            if !is_awaited || !self.faults.trigger(slot, process, child().map(contract::timer::Alarm::generation_for)) {
                 continue;
             }
             let mut rng = self.occurrence_stream(slot, TRIGGER_STREAM | self.faults.occurrence(slot));

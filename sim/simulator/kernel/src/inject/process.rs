@@ -68,13 +68,16 @@ impl World {
         self.end_silently(victim, "lost", 0);
     }
 
-    /// Makes a child fail in one of the target's processes that has any. The process itself chooses which.
+    /// Makes a child fail in one of the target's processes that has any. That is the one whose fact it has waited for, or
+    /// else the process chooses.
     pub(crate) fn crash_child(&mut self, occurrence: &mut Occurrence) {
         let Occurrence { slot, target, .. } = *occurrence;
-        let alarm = Alarm { slot: Alarm::CHILD_CRASH, generation: occurrence.rng.next_u32() };
+        let generation = self.faults.triggering_child(slot).unwrap_or(occurrence.rng.next_u32());
+        let alarm = Alarm { slot: Alarm::CHILD_CRASH, generation };
         let has_child = |id: &ProcessId| self.processes[*id].cell.as_ref().is_some_and(|cell| cell.is_live(alarm));
         let parents: Vec<ProcessId> = self.topology.on(target).iter().copied().filter(has_child).collect();
-        let Some(process) = occurrence.pick(&parents) else { return };
+        let Some(drawn) = occurrence.pick(&parents) else { return };
+        let process = self.faults.triggered_by(slot).filter(|process| parents.contains(process)).unwrap_or(drawn);
         self.faults.fired(slot);
         let incarnation = self.processes[process].incarnation;
         let identity = Identity(occurrence.rng.next_u64());

@@ -20,6 +20,7 @@ impl Oracle for AtLeastOnce {
     const NAME: &'static str = "at_least_once";
     const ABOUT: &'static str = "each consumer gets every acknowledged message, perhaps repeatedly; only if named";
     const INVARIANTS: &'static [&'static str] = &["E2", "E3", Violation::MARKS];
+    const BY_ACTOR: bool = true;
 
     fn see(&mut self, fact: Fact, seen: &Observed) -> Result<(), Violation> {
         self.0.see(fact, seen).map_err(|violation| Violation { oracle: Self::NAME, ..violation })

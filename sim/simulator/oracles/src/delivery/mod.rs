@@ -5,6 +5,8 @@ mod lists;
 pub mod order;
 
 pub use at_least_once::AtLeastOnce;
+#[doc(hidden)]
+pub use component::delivery::ENTITIES;
 pub use component::delivery::Fact;
 
 use component::Oracle;
@@ -26,6 +28,8 @@ pub struct Delivery {
     consumers: BTreeMap<Value, Consumer>,
     /// The acknowledged messages that no consumer has received, and no list has shown.
     undelivered: BTreeSet<Value>,
+    /// The messages that only [`ENTITIES`] must get.
+    of_entities: BTreeSet<Value>,
     /// The messages that a consumer had received, and did not recover.
     forgotten: BTreeSet<Value>,
     lists: Lists,
@@ -61,8 +65,21 @@ impl Receipt {
     }
 }
 
+fn is_entities(consumer: &Value) -> bool {
+    matches!(consumer, Value::Text(name) if name == ENTITIES)
+}
+
 impl Delivery {
+    /// Nobody reports the sending of these.
+    fn note_of_entities<'m>(&mut self, consumer: &Value, messages: impl IntoIterator<Item = &'m Value>) {
+        for message in messages.into_iter().filter(|_| is_entities(consumer)) {
+            self.sent.insert(message.clone());
+            self.of_entities.insert(message.clone());
+        }
+    }
+
     fn receive(&mut self, consumer: &Value, message: Value, seen: &Observed) -> Result<(), Violation> {
+        self.note_of_entities(consumer, [&message]);
         if !self.sent.contains(&message) {
             return Err(never_sent(Self::NAME, consumer, &message));
         }
@@ -98,6 +115,7 @@ impl Delivery {
     }
 
     fn recover(&mut self, consumer: Value, messages: Vec<Value>, seen: &Observed) -> Result<(), Violation> {
+        self.note_of_entities(&consumer, &messages);
         let held = self.check_list(&format!("the recovered state of consumer {consumer}"), messages)?;
         let known = self.consumers.entry(consumer).or_default();
         (known.is_listening, known.reports_recovery) = (!known.is_draining, true);
@@ -125,7 +143,8 @@ impl Delivery {
             return Err(Self::invalid_fact(seen, "`delivery.draining` must come first"));
         };
         *is_draining = false;
-        let Some((message, event)) = self.acked[..*due].iter().find(|(it, _)| !received.contains_key(it)) else {
+        let is_missing = |message| !received.contains_key(message) && !self.of_entities.contains(message);
+        let Some((message, event)) = self.acked[..*due].iter().find(|(it, _)| is_missing(it)) else {
             return Ok(());
         };
         let facts = format!("message {message} was acknowledged, and consumer {consumer} never got it");
@@ -139,7 +158,11 @@ impl Delivery {
 
     /// The first message that a healed run waits for. A consumer that drains the queue says itself which are due.
     fn first_undelivered(&self) -> Option<&Value> {
-        self.undelivered.first().filter(|_| self.consumers.values().any(|consumer| consumer.is_listening))
+        let listens = self.consumers.iter().any(|(name, consumer)| consumer.is_listening && !is_entities(name));
+        if !listens && self.of_entities.is_empty() {
+            return None;
+        }
+        self.undelivered.iter().find(|message| listens || self.of_entities.contains(message))
     }
 
     /// Whether a consumer may have stored a message and crashed before its fact, with no way for the oracle to know.
@@ -177,11 +200,15 @@ impl Oracle for Delivery {
     const NAME: &'static str = "delivery";
     const ABOUT: &'static str = "each consumer gets every acknowledged message exactly once";
     const INVARIANTS: &'static [&'static str] = &["E1", "E2", "E3", Violation::MARKS];
+    const BY_ACTOR: bool = true;
 
     fn see(&mut self, fact: Fact, seen: &Observed) -> Result<(), Violation> {
         match fact {
             Fact::Sent { message } => _ = self.sent.insert(message),
             Fact::Acked { message } => {
+                if let Some(consumer) = seen.mark.get("consumer") {
+                    self.note_of_entities(consumer, [&message]);
+                }
                 if !self.has_arrived(&message) {
                     self.undelivered.insert(message.clone());
                 }
@@ -250,7 +277,8 @@ impl Oracle for Delivery {
             return Some(format!("nobody received message {message}; drain the queue after the last acknowledgement"));
         }
         self.consumers.iter().filter(|(_, consumer)| consumer.is_listening).find_map(|(name, consumer)| {
-            let lacks = |message| !consumer.received.contains_key(message) && !self.lists.has_shown(message);
+            let is_due = |message| self.of_entities.contains(message) == is_entities(name);
+            let lacks = |it| is_due(it) && !consumer.received.contains_key(it) && !self.lists.has_shown(it);
             let (message, _) = self.acked.iter().find(|(message, _)| lacks(message))?;
             let advice = "let it drain the queue, or give one name to consumers that share the work";
             Some(format!("consumer {name} never got message {message}; {advice}"))

@@ -264,6 +264,7 @@ impl Oracle for LinearizationPoints {
     const ABOUT: &'static str =
         "the stated order of reads, writes and swaps explains what clients saw, each within its time";
     const INVARIANTS: &'static [&'static str] = &["C1", Violation::MARKS];
+    const BY_ACTOR: bool = true;
 
     fn see(&mut self, fact: Fact, seen: &Observed) -> Result<(), Violation> {
         match fact {

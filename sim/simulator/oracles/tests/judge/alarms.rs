@@ -67,3 +67,26 @@ fn guesses_and_failures_only_warn() {
     assert!(!warns(&[KNOWN, "host system.fault", "store store.gave_up mark.meaning=failure"]));
     assert!(!warns(&[KNOWN, "shop shop.payment_failed"]));
 }
+
+#[test]
+fn a_halt_needs_a_fault_and_must_end_with_the_faults() {
+    let halt = observed("store system.exit reason=halt").remove(0);
+    let verdict = |has_fault: bool, is_healed: bool, halts: usize| {
+        let mut alarms = Alarms::default();
+        alarms.know_faults();
+        if has_fault {
+            alarms.note_cause(Harm::Tears, Time::ZERO);
+        }
+        if is_healed {
+            alarms.note_healing();
+        }
+        for _ in 0..halts {
+            alarms.see_halt(&halt, "it gives up");
+            alarms.see(&halt);
+        }
+        alarms.finish().err().map(|violation| violation.shape.to_string())
+    };
+    assert_eq!(verdict(false, false, 1).unwrap(), "an actor halts without a fault");
+    assert_eq!([verdict(true, false, 50), verdict(true, true, 9)], [None, None]);
+    assert_eq!(verdict(true, true, 10).unwrap(), "an actor keeps halting after the faults");
+}

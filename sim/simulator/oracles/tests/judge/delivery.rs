@@ -142,3 +142,15 @@ fn only_a_complete_list_from_after_the_faults_ends_a_run() {
         check(kind("delivery"), &format!("{TWO_ACKED}\n{end}"));
     }
 }
+
+#[test]
+fn the_recovery_of_a_child_says_nothing_about_its_sibling() {
+    let start = "a delivery.sent message=1
+        b delivery.received consumer=b message=1 actor=one
+        a delivery.acked message=1";
+    for (child, expected) in [("two", " <- E1"), ("one", "")] {
+        let recovery = format!("b delivery.recovered consumer=b messages=[] actor={child}");
+        let again = "b delivery.received consumer=b message=1 actor=one";
+        check(kind("delivery"), &format!("{start}\n{recovery}\n{again}{expected}"));
+    }
+}

@@ -220,7 +220,7 @@ fn owner(file: &Path) -> Owner {
     let file = with_leading_slash(file);
     let name = our_crate(&file);
     // The template of a new project lies in the framework's folder, and our tests run it there.
-    let is_framework = name.is_some_and(|name| FRAMEWORK.contains(&name)) && !file.ends_with("/cli/new/lib.rs");
+    let is_framework = name.is_some_and(|name| FRAMEWORK.contains(&name)) && !file.contains("/src/cli/new/");
     let is_library = name.is_none() && file.contains("/registry/src/") && !is_suspected(&file, &SUSPECTS);
     let is_c_runtime = !file.ends_with(".rs") && C_RUNTIME.iter().any(|folder| file.contains(folder));
     match file.contains("/rustc/") || is_c_runtime || is_library || is_framework {

@@ -73,6 +73,15 @@ fn a_declared_key_of_a_repeated_table_is_read_and_written() {
                 "user" | "workdir" | "stop_signal" | "volumes" => {
                     format!("[program.box]\nimage = '.'\nargs = ['a']\n{} = '2'", key.name)
                 }
+                "stop_grace" | "init" | "hostname" | "tmpfs" | "read_only" | "open_files" => {
+                    let value = match key.name {
+                        "hostname" | "tmpfs" => "'data'".to_owned(),
+                        "init" | "read_only" => "true".to_owned(),
+                        _ => key.expected().1.to_string(),
+                    };
+                    format!("[program.box]\nimage = '.'\nargs = ['a']\n{} = {value}", key.name)
+                }
+                "starts_after" => "program.job = { command = ':', starts_after = 'server' }".to_owned(),
                 "points" => "[[fault]]\nkind = 'power_loss'\npoints = true".to_owned(),
                 "long" => "program.client.step = ':'\n[[fault]]\nkind = 'pause'\nlong = true".to_owned(),
                 "already_accepted" => "program.client = { step = ':', already_accepted = 409 }".to_owned(),

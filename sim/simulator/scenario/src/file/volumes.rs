@@ -82,7 +82,7 @@ fn home_of(source: &str) -> Option<String> {
         '.' => "project",
         _ => "volumes",
     };
-    path_on_disk(&format!("{top}/{}", source.replace("..", "up")).trim_end_matches('/').trim_suffix("/."))
+    path_on_disk(format!("{top}/{}", source.replace("..", "up")).trim_end_matches('/').trim_suffix("/."))
 }
 
 /// Completes the mounts of all roles.

@@ -39,6 +39,13 @@ impl Causes {
         self.told = world.decisions().len();
     }
 
+    /// A small disk may stay full.
+    pub(crate) fn tell_healing(&self, alarms: &mut Alarms) {
+        if !self.can_fill {
+            alarms.note_healing();
+        }
+    }
+
     fn harm_of(&self, kind: FaultKind) -> Harm {
         match kind {
             _ if kind.damages() => Harm::Damages,

@@ -102,6 +102,8 @@ pub struct Judge {
     names: ProcessNames,
     /// The node of each process.
     nodes: Arc<[String]>,
+    /// The role of each process, unless it is a program.
+    actor_roles: Arc<[Option<&'static str>]>,
     /// Whether an oracle was waiting when they were last asked, and has heard nothing since.
     still_waits: bool,
 }
@@ -168,6 +170,11 @@ impl Judge {
             violator: None,
             names: process_names(plan),
             nodes: plan.processes.iter().map(|process| plan.nodes[process.node.0 as usize].name.clone()).collect(),
+            actor_roles: plan
+                .processes
+                .iter()
+                .map(|it| (!it.is_program()).then(|| plan.nodes[it.node.0 as usize].role))
+                .collect(),
             still_waits: false,
         }
     }
@@ -231,6 +238,15 @@ impl Judge {
         } else if kind.is_assertion {
             self.goals.see(&seen.mark);
         } else if kind.concerns_alarms || seen.mark.meaning().is_some() {
+            if let Some(why) =
+                seen.mark.text("why").filter(|_| kind.is_from_host && seen.mark.text("reason") == Some("halt"))
+                && let Some(Some(role)) = self.actor_roles.get(seen.process.0 as usize)
+            {
+                ErrorExit::new(role, "halted", vec![why.to_owned()]).add_to(&mut self.error_exits);
+                if !self.excused.contains(&seen.process) {
+                    self.alarms.see_halt(seen, why);
+                }
+            }
             self.alarms.see(seen);
         }
         self.violation = self.panel.observe_with(&kind.readers, seen).err();
@@ -279,6 +295,7 @@ impl Judge {
 
     /// Tells the oracles that the faults have ended, so that they can demand what was promised before.
     pub(crate) fn note_healing(&mut self, at: Time) {
+        self.causes.tell_healing(&mut self.alarms);
         if self.violation.is_none() {
             self.still_waits = false;
             self.violation = with_names(&self.names, || announce_healing(&mut self.panel, at)).err();

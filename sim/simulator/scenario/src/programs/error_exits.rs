@@ -1,4 +1,4 @@
-//! The error exits of servers, which a run lists and a sweep groups.
+//! The error exits of servers and the halts of actors, which a run lists and a sweep groups.
 
 use serde::{Deserialize, Serialize};
 use std::fmt::{Display, Formatter};
@@ -18,7 +18,7 @@ pub struct ErrorExit {
 }
 
 impl ErrorExit {
-    pub(super) fn new(role: &str, status: &str, output: Vec<String>) -> ErrorExit {
+    pub(crate) fn new(role: &str, status: &str, output: Vec<String>) -> ErrorExit {
         ErrorExit { role: role.to_owned(), status: status.to_owned(), output }
     }
 

@@ -42,6 +42,14 @@ impl WatchedEffect<'_> {
         call.is_some_and(|call| matches!(call.outcome, Err(DiskError::NotFound | DiskError::Exists)))
     }
 
+    /// Whether the framework states it about children or entities. The step's heading says the same.
+    pub fn is_bookkeeping(self) -> bool {
+        let Deed::Fact { kind, fields, .. } = &self.effect.deed else { return false };
+        let is_entities =
+            |(_, value): &(Name, Value)| matches!(value, Value::Text(it) if it == oracles::delivery::ENTITIES);
+        matches!(&**kind, "actor.heard" | "actor.started" | "actor.batched") || fields.iter().any(is_entities)
+    }
+
     pub fn is_notable(self) -> bool {
         matters(self.effect) && !self.is_routine() && self.said.is_none_or(|said| !said.text.is_empty())
     }

@@ -138,7 +138,7 @@ fn causes(out: &mut Formatter<'_>, run: &Run, slice: &Slice) -> fmt::Result {
         }
         let event = &run.events[index];
         let sign = if slice.near[index] == Near::Evidence { "*" } else { " " };
-        writeln!(out, "{sign}{:>7}  {}  {} {}", event.number, Time(event.at), run.place(event), phrase(run, event))?;
+        writeln!(out, "{sign}{:>7}  {}  {} {}", event.number, Time(event.at), run.actor(event), phrase(run, event))?;
         if !event.text.is_empty() && !matches!(event.what, What::Refuse | What::Halt) {
             writeln!(out, "{:22}{}", "", event.text)?;
         }

@@ -10,6 +10,7 @@ use super::watch::is_handler;
 use crate::causes::Because;
 use crate::model::{Deed, Event, field_values};
 use contract::machine::Notice;
+use contract::report::Input;
 use kernel::{FaultKind, Operation, Target, What};
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -129,12 +130,15 @@ impl Case<'_> {
             _ if watched.is_preempted() || watched.notice.is_some() => 1.0,
             What::Boot if watched.is_program && event.tag > 1 => 1.0,
             _ if watched.is_program => self.interest_in_program(index),
+            // What the framework does for an actor is told where the actor has asked for it.
+            _ if event.is_chore() => self.interest_in_chore(index),
             // What a client sends is told where it arrives.
             _ if is_client && (watched.changes.is_empty() || watched.is_driver) => 0.0,
             _ if is_client => 0.6,
             What::Boot if event.tag == 1 => 0.4,
             What::Boot => 1.0,
             _ if !watched.changes.is_empty() => 1.0,
+            _ if event.turn().is_some() => 0.8,
             _ if watched.has_expired() || has(|deed| !matches!(deed, Deed::Send { .. })) => 0.9,
             What::Deliver if has(|_| true) => 0.8,
             What::Deliver => 0.5,
@@ -143,6 +147,17 @@ impl Case<'_> {
             What::Timer if !run.has_evidence() && watched.timer_name().is_some() => 0.4,
             What::Timer => 0.0,
         }
+    }
+
+    fn interest_in_chore(&self, index: usize) -> f64 {
+        let effects = || self.effects(index).filter(|it| it.is_notable() && !it.is_bookkeeping());
+        if effects().any(|it| it.effect.taken_back || it.effect.error().is_some()) {
+            return 0.9;
+        }
+        // A commit only repeats in facts what its handlers have done.
+        let is_news =
+            effects().all(|it| it.call.is_none()) && effects().any(|it| matches!(it.effect.deed, Deed::Fact { .. }));
+        if is_news { 0.8 } else { 0.0 }
     }
 
     fn interest_in_program(&self, index: usize) -> f64 {
@@ -214,6 +229,10 @@ impl Case<'_> {
                 Deed::Fact { kind, .. } => kind.clone(),
             });
         }
+        parts.extend(event.turns.iter().filter_map(|(_, turn)| match turn.input {
+            Input::Message { protocol, .. } => Some(protocol.to_owned()),
+            _ => None,
+        }));
         let role = self.role(index);
         let input = event.message.as_ref().map(|message| message.kind);
         let timer = watched.timer.as_ref().map(|timer| timer.key.replace(|c: char| c.is_ascii_digit(), ""));
@@ -285,6 +304,7 @@ impl Case<'_> {
     fn values(&self, index: usize) -> Values {
         let event = &self.run.events[index];
         let mut values = Values { used: tokens(&event.text), written: BTreeSet::new() };
+        values.used.extend(event.turns.iter().flat_map(|(_, turn)| tokens(&turn.to_string())));
         values.used.extend(self.watched[index].timer_name().into_iter().flat_map(tokens));
         for effect in &event.effects {
             match &effect.deed {

@@ -1,6 +1,6 @@
 //! Finds what a stalled system keeps doing. A stall is often a refusal that repeats, and the ranking favours what is rare.
 
-use crate::debug_text::without_main;
+use crate::model::without_main;
 use crate::model::{Deed, Run};
 use contract::report::ProcessEvent;
 use contract::{DiskError, Duration};

@@ -82,7 +82,7 @@ impl Step {
         }
         actions.extend(words::losses(case, event, suspects));
         let is_idle = it.effects.is_empty() && watched.changes.is_empty() && watched.timers_set.is_empty();
-        if is_idle && watched.state.is_some() && it.what != What::Boot {
+        if is_idle && actions.is_empty() && watched.state.is_some() && it.what != What::Boot {
             actions.push(Action::plain("nothing".to_owned()));
         }
         // A line of an interpreter says nothing about its script, and its source is rarely on this machine.
@@ -93,7 +93,8 @@ impl Step {
             Some(handler) => handler_line(it, handler, symbols),
             None => key_line(&actions, &places),
         };
-        let who = if it.what == What::Strike { "" } else { words::name(run, it.process) }.to_owned();
+        let actor = it.turn().map_or("", |turn| &turn.actor);
+        let who = if it.what == What::Strike { String::new() } else { run.actor_name(it.process, actor) };
         let changes = watched.changes.iter().map(|change| ChangeText::new(case, change)).collect();
         // The screen cuts and escapes these.
         run.mask.apply(actions.iter_mut().map(|action| &mut action.text).chain([&mut what]));

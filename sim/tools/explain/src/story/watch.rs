@@ -5,7 +5,7 @@ use super::subject::Subject;
 use super::watched::{self, Watched};
 use super::{conversations, ids};
 use crate::course::Course;
-use crate::debug_text::without_main;
+use crate::model::without_main;
 use crate::model::{Event, Run, is_hosted};
 use contract::report::{Style, View, Wait};
 use contract::{ProcessId, Time};
@@ -173,10 +173,11 @@ impl Past {
     fn advance(&mut self, event: &Event, now: Option<View>) -> Watched {
         let mut watched = Watched::default();
         let handlers = now.as_ref().or(self.last.as_ref()).and_then(|view| view.handlers);
-        watched.handler = handlers.map(|handlers| match event.what {
-            What::Boot => handlers.boot,
-            What::Timer => handlers.timer,
-            _ => handlers.message,
+        watched.handler = handlers.and_then(|handlers| match event.what {
+            What::Boot => Some(handlers.boot),
+            // A service that has set no timer of its own names only `hear`.
+            What::Timer => Some(handlers.timer).filter(|timer| *timer != handlers.message),
+            _ => Some(handlers.message),
         });
         let timers = self.last.as_ref().filter(|_| event.what != What::Boot).map_or(&[][..], |last| &last.timers);
         if event.what == What::Timer {

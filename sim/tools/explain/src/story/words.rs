@@ -4,20 +4,17 @@ use super::case::{Case, WatchedEffect};
 use super::program;
 use super::state::Change;
 use super::watched::{LostCall, PacketText, Stored, Watched};
-use crate::debug_text::{readable, without_main};
-use crate::difference::{phrase, rounded};
+use crate::debug_text::{VALUE_CHARS, readable};
+use crate::difference::{phrase, rounded, turn_phrase, with_request};
 use crate::faults;
-use crate::model::shortened;
-use crate::model::{Deed, Effect, Event, Run};
-use contract::report::ProcessEvent;
+use crate::model::{Deed, Effect, Event, Run, shortened, without_main};
+use contract::report::{Input, ProcessEvent};
 use kernel::{CallWords, DiskCall, Exposure, Operation, Origin, Target, What, describe_notice};
 use serde::Serialize;
 use std::cmp::Reverse;
 use std::collections::BTreeSet;
 
 pub(super) const CUT_OFF: &str = "cut off by the crash: ";
-/// Characters kept of a value.
-const VALUE_CHARS: usize = 240;
 /// The entries of one write that are shown.
 const ENTRIES_SHOWN: usize = 4;
 
@@ -81,6 +78,10 @@ pub(super) fn what(run: &Run, event: &Event, watched: &Watched) -> String {
             let took = event.at.saturating_sub(message.sent);
             let is_delayed = event.met.iter().any(|window| run.windows[*window].affects_messages());
             let late = if is_delayed { format!(" after {}", rounded(took)) } else { String::new() };
+            if let Some(turn) = event.turn() {
+                let own = matches!(turn.input, Input::Message { from, .. } if Some(from.0 as usize) == message.from);
+                return turn_phrase(run, event, turn, if own { &late } else { "" });
+            }
             let text = match &watched.heard {
                 Some(PacketText { text, request, is_reply: true, .. }) => format!("{text} (reply to {request})"),
                 Some(PacketText { text, .. }) => text.clone(),
@@ -89,6 +90,7 @@ pub(super) fn what(run: &Run, event: &Event, watched: &Watched) -> String {
             format!("hears from {}{late}: {copy}{text}", name(run, message.from))
         }
         (What::Timer, ..) if watched.has_expired() => ProcessEvent::RequestExpired.to_string(),
+        (What::Timer, ..) if event.turn().is_some() => phrase(run, event),
         (What::Timer, _, Some(None)) if event.effects.is_empty() => "finds no request due".to_owned(),
         (What::Timer, _, Some(None)) => "repeats a request".to_owned(),
         (What::Timer, _, Some(Some(timer))) => format!("wakes for {}", timer_name(timer, run)),
@@ -110,10 +112,7 @@ fn timer_name(timer: &str, run: &Run) -> String {
 pub(super) fn content(run: &Run, event: &Event, watched: &Watched) -> String {
     let text = &watched.message;
     let protocol = event.message.as_ref().map_or("", |message| run.kinds[message.kind]);
-    match protocol.strip_suffix(".answer") {
-        Some(request) => format!("{} (reply to {})", value(text, run), request.split('/').next().unwrap_or(request)),
-        None => value(text, run),
-    }
+    with_request(value(text, run), protocol)
 }
 
 pub(super) fn change(run: &Run, change: &Change) -> String {
@@ -124,7 +123,9 @@ pub(super) fn change(run: &Run, change: &Change) -> String {
 pub(super) fn actions(case: &Case<'_>, event: usize, has_reads: bool) -> Vec<Action> {
     let mut actions = Vec::new();
     let mut last_target = None;
-    for it in case.effects(event) {
+    let mut inner = inner_actions(case, event).into_iter().peekable();
+    for (nth, it) in case.effects(event).enumerate() {
+        actions.extend(std::iter::from_fn(|| inner.next_if(|(before, _)| *before <= nth)).map(|(_, action)| action));
         let is_read = it.call.is_some_and(|call| matches!(call.operation, Operation::Read(_)));
         if !(it.is_notable() || has_reads && is_read) {
             continue;
@@ -133,6 +134,9 @@ pub(super) fn actions(case: &Case<'_>, event: usize, has_reads: bool) -> Vec<Act
         // A log's own housekeeping makes room for what the actor has decided.
         if !action.is_trouble && !it.writes_subject && it.call.is_some_and(is_housekeeping) {
             action.weight = Weight::Routine;
+        }
+        if it.is_bookkeeping() && !case.is_last_evidence(event) {
+            action.weight = Weight::Detail;
         }
         // Names are long, and most calls use the file of the call before.
         let repeated =
@@ -143,9 +147,33 @@ pub(super) fn actions(case: &Case<'_>, event: usize, has_reads: bool) -> Vec<Act
         last_target = it.call.map(|call| &call.target);
         actions.push(action);
     }
-    let own_timers = case.watched[event].timers_set.iter().filter_map(|timer| timer.name.as_ref());
+    actions.extend(inner.map(|(_, action)| action));
+    // Where children or entities act, the process's timers are the framework's.
+    let own_timers = case.watched[event].timers_set.iter().filter(|_| case.run.events[event].turns.is_empty());
+    let own_timers = own_timers.filter_map(|timer| timer.name.as_ref());
     actions.extend(own_timers.map(|timer| Action::plain(format!("sets {}", timer_name(timer, case.run)))));
     actions
+}
+
+/// What children and entities have done inside their process, each with the number of effects before it.
+fn inner_actions(case: &Case<'_>, index: usize) -> Vec<(usize, Action)> {
+    let (run, event) = (case.run, &case.run.events[index]);
+    let mut heading = event.turn();
+    let text = |inner: &ProcessEvent| match inner {
+        ProcessEvent::Turn(turn) if heading.take_if(|it| *it == turn).is_some() => None,
+        ProcessEvent::Turn(turn) if !matches!(turn.input, Input::Chore(_)) => {
+            Some(format!("then {} {}", run.actor_name(event.process, &turn.actor), turn_phrase(run, event, turn, "")))
+        }
+        ProcessEvent::Remark(deed) => Some(value(deed, run)),
+        _ => None,
+    };
+    let (before, inner): (Vec<usize>, Vec<_>) =
+        case.watched[index].inner.iter().map(|(before, it)| (*before, it)).unzip();
+    before
+        .into_iter()
+        .zip(inner.into_iter().map(text))
+        .filter_map(|(at, text)| Some((at, Action::plain(text?))))
+        .collect()
 }
 
 fn is_housekeeping(call: &DiskCall) -> bool {

@@ -179,9 +179,10 @@ Examples:
   stormproof new --command 'web=node server.js' --step 'curl -fsS web:5000/orders -d id={{step.id}}'
   stormproof new --with postgres,redis
   stormproof new --compose compose.test.yaml
-  stormproof new counter
+  stormproof new wallets
+  stormproof new counter --service
   stormproof new shop --async
-  stormproof new counter --git https://example.com/stormproof.git --rev v0.1.0"
+  stormproof new wallets --git https://example.com/stormproof.git --rev v0.1.0"
     )]
     New(new::NewArgs),
     /// Prints a shell completion script.

@@ -1,4 +1,4 @@
-//! `stormproof new`: makes a project with an actor or a tokio service, an oracle, scenarios and tests.
+//! `stormproof new`: makes a project with entities, an actor or a tokio service, an oracle, scenarios and tests.
 
 #![allow(clippy::disallowed_methods, reason = "the project belongs to whoever asks for it")]
 
@@ -19,7 +19,23 @@ struct Template {
 
 const WORKFLOW: (&str, &str) = (".github/workflows/test.yml", include_str!("new/test.yml"));
 
-const ACTOR: Template = Template {
+const ENTITIES: Template = Template {
+    about: "wallets, their client, an oracle and two scenarios",
+    files: &[
+        WORKFLOW,
+        (".gitignore", "/target\n/explain.html\n"),
+        ("Cargo.toml", include_str!("new/manifest.toml")),
+        ("README.md", include_str!("new/entity/readme.md")),
+        ("clippy.toml", include_str!("new/lints.toml")),
+        ("scenarios/impatient.toml", include_str!("new/entity/impatient.toml")),
+        ("scenarios/wallets.toml", include_str!("new/entity/wallets.toml")),
+        ("src/lib.rs", include_str!("new/entity/lib.rs")),
+        ("src/main.rs", include_str!("new/main.rs")),
+        ("tests/storm.rs", include_str!("new/entity/storm.rs")),
+    ],
+};
+
+const SERVICE: Template = Template {
     about: "a counter, its client and two scenarios",
     files: &[
         WORKFLOW,
@@ -65,9 +81,12 @@ pub struct NewArgs {
     /// A new or empty folder for a Rust project, whose last part is the name; or an existing project to test.
     #[arg(default_value = ".")]
     path: PathBuf,
-    /// Makes an ordinary axum service in place of an actor. Simulating it needs Linux with glibc on x86-64.
+    /// Makes an ordinary axum service in place of entities. Simulating it needs Linux with glibc on x86-64.
     #[arg(long = "async")]
     is_async: bool,
+    /// Makes a `Service` in place of entities: an actor that keeps its own log, as a protocol would.
+    #[arg(long = "service", conflicts_with = "is_async")]
+    is_service: bool,
     #[command(flatten)]
     dependency: DependencyArgs,
     #[command(flatten)]
@@ -76,7 +95,7 @@ pub struct NewArgs {
 
 /// Writes the project and says what to do next.
 pub fn new(session: &mut Session<'_, '_>, args: &NewArgs) -> Outcome {
-    if args.existing.applies_to(&args.path) && !args.is_async {
+    if args.existing.applies_to(&args.path) && !args.is_async && !args.is_service {
         return new_scenario(session, &args.path, &args.existing);
     }
     let is_empty = args.path.read_dir().is_ok_and(|mut entries| entries.next().is_none());
@@ -96,7 +115,11 @@ pub fn new(session: &mut Session<'_, '_>, args: &NewArgs) -> Outcome {
         return Err(Error::usage(why));
     }
     let Dependency { keys, about, files } = Dependency::choose(&args.dependency)?;
-    let template = if args.is_async { ASYNC } else { ACTOR };
+    let template = match (args.is_async, args.is_service) {
+        (true, _) => ASYNC,
+        (_, true) => SERVICE,
+        _ => ENTITIES,
+    };
     for (file, text) in template.files {
         // Cargo.toml and the readme have the package's name; Rust code has the crate's, in which `-` becomes `_`.
         let name = if file.ends_with(".rs") { name.replace('-', "_") } else { name.to_owned() };

@@ -24,7 +24,7 @@ impl Os {
             }
             "etc" => self.add_settings(&mut tree),
             ".dockerenv" if self.setup.container().is_some() => {
-                _ = tree.0.insert(top.into(), Provided::File(Vec::new()))
+                _ = tree.0.insert(top.into(), Provided::File(Vec::new()));
             }
             "dev" if self.setup.capabilities.has_stream_paths => {
                 tree.link("dev/fd", "/proc/self/fd");
