@@ -43,7 +43,7 @@ fn key_table(keys: &[Key]) -> String {
 /// Only the schema makes the keys of programs public.
 fn program_table() -> String {
     let schema: Value = serde_json::from_str(&run(&["schema"], &[0])).unwrap();
-    let program = &schema["properties"]["program"]["additionalProperties"];
+    let program = &schema["properties"]["program"]["additionalProperties"]["anyOf"][0];
     let file = &program["properties"]["files"]["additionalProperties"]["anyOf"][1];
     let mut rows = Vec::new();
     for (prefix, object) in [("", program), ("files.\"PATH\".", file)] {
