@@ -1,12 +1,13 @@
 //! Faults that only hosted programs notice.
 
-use super::run::injected;
+use super::run::{WHOLE, injected};
 use super::scripted::{Input, Scripted, set_timer};
 use super::{Experiment, Run, Shown, probe};
 use contract::machine::{Notice, OutsideError};
 use contract::plan::Plan;
-use contract::{Halt, ProcessId, mark};
-use kernel::{FaultKind, FaultVariant};
+use contract::program::RECREATED;
+use contract::{Duration, Halt, NodeId, ProcessId, Time, mark};
+use kernel::{FaultKind, FaultSpec, FaultVariant, Settings, Span, World};
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
@@ -15,6 +16,8 @@ pub const ALL: &[Experiment] = &[
     Experiment { kind: FaultKind::ProcessCrash, how: "sigterm", show: sigterm },
     Experiment { kind: FaultKind::Partition, how: "unreachable", show: unreachable },
     Experiment { kind: FaultKind::ProcessCrash, how: "child", show: child },
+    Experiment { kind: FaultKind::ProcessCrash, how: "recreate", show: recreate },
+    Experiment { kind: FaultKind::Pause, how: "late_start", show: late_start },
     Experiment { kind: FaultKind::OutsideError, how: "each way", show: outside_error },
 ];
 
@@ -74,6 +77,41 @@ fn child() -> Shown {
     assert_eq!(killed as u64, run.count.fired);
     assert_eq!(run.facts(0, "system.exit").count(), 0, "the program goes on");
     run.shown(format!("the program lost a child {killed} times"))
+}
+
+/// A container may meet a fault only once, which is too seldom for [`Run::on`].
+fn run_containers(variant: FaultVariant) -> Run {
+    let script = Scripted(|input, host| match input {
+        Input::Notice(Notice::Terminate) => Err(Halt::new("it has shut down")),
+        _ => {
+            host.mark(mark!("program.runs"));
+            Ok(())
+        }
+    });
+    let (kind, often) = (variant.kind(), Span::millis(200, 600));
+    let mut spec = FaultSpec { every: often, lasts: often, ..kind.usual(vec![NodeId(0)]) };
+    injected(&mut spec).variant = Some(variant);
+    let mut world = World::new(plan(script), &Settings { faults: vec![spec], ..Settings::default() }, 1);
+    (0..4).for_each(|node| world.add_container(NodeId(node), Duration::from_secs(10), None));
+    let mut facts = Vec::new();
+    world.run_until(Time(WHOLE));
+    world.take_facts(&mut facts);
+    let count = world.fault_counts().iter().find(|(asked, _)| *asked == kind).map_or_default(|(_, count)| *count);
+    Run { world, facts, count }
+}
+
+fn recreate() -> Shown {
+    let run = run_containers(FaultVariant::Recreate);
+    let [replaced, spared] = [0, 1].map(|process| run.facts(process, RECREATED).count());
+    assert!(replaced > 5 && spared == 0, "{replaced} and {spared} recreations");
+    run.shown(format!("the container was replaced {replaced} times"))
+}
+
+fn late_start() -> Shown {
+    let run = run_containers(FaultVariant::LateStart);
+    let [late, other] = [0, 1].map(|process| run.facts(process, "program.runs").next().expect("it starts").at);
+    assert!(late.since(other) > Duration::from_millis(100), "it started at {late}, and another at {other}");
+    run.shown(format!("the program started at {late}"))
 }
 
 fn outside_error() -> Shown {
