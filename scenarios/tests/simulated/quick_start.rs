@@ -25,7 +25,7 @@ fn the_commands_of_the_readme_work() {
     let sections: Vec<_> = readme.split("\n## ").filter(|section| !section.starts_with("An example")).collect();
     let (folder, mut reader) = reader("readme");
     reader.follow_text(&sections.join("\n")).unwrap();
-    for project in ["counter", "shop"] {
+    for project in ["wallets", "shop"] {
         assert!(folder.path().join(project).is_dir(), "the README does not create {project}");
         let check = format!("'{}' metadata --no-deps --manifest-path {project}/Cargo.toml", env!("CARGO"));
         reader.run_line(&check).unwrap();
