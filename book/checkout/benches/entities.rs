@@ -68,6 +68,8 @@ fn agent() -> ureq::Agent {
 }
 
 fn syncs(metrics: SocketAddr) -> f64 {
+    // A node's metrics lag behind its work.
+    std::thread::sleep(Duration::from_secs(2));
     let page = agent().get(format!("http://{metrics}/metrics")).call().unwrap().body_mut().read_to_string().unwrap();
     let counts = page.lines().filter(|line| line.starts_with("host_fsync_seconds_count"));
     counts.map(|line| line.rsplit(' ').next().unwrap().parse::<f64>().unwrap()).sum()
