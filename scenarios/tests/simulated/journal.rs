@@ -1,6 +1,7 @@
 //! The journal of entities as a file protocol. Its model is the list of the lengths that were written.
 
 #![allow(missing_docs, unreachable_pub, reason = "the attribute declares public requests")]
+#![allow(clippy::needless_pass_by_value, reason = "`apply` takes its event")]
 
 use component::alone::Alone;
 use component::entity::{Entities, This, entity};

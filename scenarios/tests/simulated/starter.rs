@@ -5,6 +5,7 @@
 #[path = "../../../sim/tools/runner/src/cli/new/lib.rs"]
 mod project;
 #[path = "../../../sim/tools/runner/src/cli/new/entity/lib.rs"]
+#[allow(clippy::needless_pass_by_value, reason = "`apply` takes its event")]
 mod wallets;
 
 use crate::program::{command, printed, scratch};
